@@ -20,7 +20,7 @@ function element(tag, properties, ...children) {
 }
 
 function scenarioField(value) {
-  return element("label", {}, "Your scenario, to copy or keep", element("textarea", { readOnly: true, value }));
+  return element("label", {}, "Your scenario", element("textarea", { readOnly: true, value }));
 }
 
 function reloadButton(label, onclick = () => location.reload()) {
@@ -85,7 +85,7 @@ async function offerRetry() {
     location.reload();
   };
   const text = await linkedScenario();
-  statusLine.after(reloadButton("Try again", retry), text && scenarioField(text));
+  statusLine.after(reloadButton("Retry", retry), text && scenarioField(text));
 }
 
 async function fetchWasm({ url, size, offset }, onProgress) {
@@ -152,15 +152,15 @@ async function start() {
 
 /** The current scenario, held outside wasm memory so that it survives a panic. */
 let savedScenario = "";
-globalThis.shardlabKeep = (text) => (savedScenario = text);
+globalThis.shardlabSaveScenario = (text) => (savedScenario = text);
 
 /** Shows the crash screen. Called by the panic hook. */
-globalThis.shardlabFall = (message) => {
+globalThis.shardlabShowCrashScreen = (message) => {
   if (document.getElementById("fallen")) return;
   const screen = element(
     "section",
     { id: "fallen" },
-    element("h2", {}, "The engine stopped on an internal error. Your text is safe."),
+    element("h2", {}, "The engine stopped on an internal error. Your scenario is preserved below."),
     element("pre", {}, message),
     scenarioField(savedScenario),
     reloadButton("Reload the page"),

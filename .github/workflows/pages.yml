@@ -33,7 +33,7 @@ jobs:
       - uses: ./.github/actions/cache
       - id: pages
         uses: actions/configure-pages@v5
-      - run: cargo xtask build --address "$PAGE_URL"
+      - run: cargo xtask build --public-url "$PAGE_URL"
         env:
           PAGE_URL: ${{ steps.pages.outputs.base_url }}
       - run: cargo xtask test e2e --dist dist

@@ -28,7 +28,8 @@ enum Command {
     /// Search the keyword reference of the scenario language.
     ///
     /// Exits with 1 if nothing matches.
-    Words {
+    #[command(alias = "words")]
+    Keywords {
         /// Search terms. Lists keywords that match all terms or, failing that, any term.
         terms: Vec<String>,
     },
@@ -37,7 +38,8 @@ enum Command {
     /// Compare placement strategies by balance, data movement, fan-out, memory and lookup time.
     Place(compare::PlaceArgs),
     /// Recommend a shard key for a CSV table.
-    Key(shard_key::KeyArgs),
+    #[command(alias = "key")]
+    ShardKey(shard_key::KeyArgs),
     /// Plan the shard moves that balance a set of groups.
     Rebalance(rebalance::RebalanceArgs),
     /// Run every interleaving of a scenario's transactions and count anomalies and aborts.
@@ -86,7 +88,8 @@ enum Command {
     /// Run etcd's data-driven Raft tests of quorums and membership changes.
     ///
     /// Exits with 1 if an entry fails.
-    Tables(raft_tables::TablesArgs),
+    #[command(alias = "tables")]
+    RaftTests(raft_tables::TablesArgs),
     /// Check hash functions, placement and ID formats against test vectors.
     ///
     /// Exits with 1 if a vector does not match.
@@ -96,18 +99,19 @@ enum Command {
     /// Run Maelstrom nodes over a faulty network and check the client history.
     ///
     /// Exits with 1 if the history is invalid or undecided, and with 2 if a node fails.
-    Route(router::RouteArgs),
+    #[command(alias = "route")]
+    Maelstrom(router::RouteArgs),
 }
 
 /// Returns whether all checks of the command passed.
 fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
     Ok(match command {
-        Command::Words { terms } => keywords::print_keywords(&terms),
+        Command::Keywords { terms } => keywords::print_keywords(&terms),
         Command::Merge { files, json } => sweep::merge::merge(&files, json)?,
         Command::Run(args) => run::run(&args)?,
         Command::Link(args) => link::link(&args)?,
         Command::Place(args) => compare::place(&args)?,
-        Command::Key(args) => shard_key::key(&args)?,
+        Command::ShardKey(args) => shard_key::key(&args)?,
         Command::Rebalance(args) => rebalance::run(&args)?,
         Command::Interleavings(args) => interleavings::interleavings(&args)?,
         Command::Sweep(args) => sweep::sweep(&args)?,
@@ -117,10 +121,10 @@ fn execute(command: Command) -> Result<bool, Box<dyn Error>> {
         Command::Slt(args) => sql::slt(&args)?,
         Command::Tpch(args) => tpch::tpch(&args)?,
         Command::Workload(args) => workload::workload(&args)?,
-        Command::Tables(args) => raft_tables::tables(&args)?,
+        Command::RaftTests(args) => raft_tables::tables(&args)?,
         Command::Vectors(args) => vectors::vectors(&args)?,
         Command::Node(args) => node::node(&args)?,
-        Command::Route(args) => router::route(&args)?,
+        Command::Maelstrom(args) => router::route(&args)?,
     })
 }
 

@@ -15,7 +15,7 @@ pub fn spinner(label: &str) -> ProgressBar {
     bar
 }
 
-/// A bar that counts to a known number; silent where standard error is not a terminal.
+/// A progress bar with `length` steps; hidden if standard error is not a terminal.
 #[must_use]
 pub fn bar(label: &str, length: u64) -> ProgressBar {
     let template = "{prefix} {bar:30} {pos}/{len} {elapsed} {wide_msg}";

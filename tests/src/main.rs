@@ -19,7 +19,7 @@ enum Task {
     /// Test the built JavaScript package.
     Package { dist: PathBuf },
     /// Take screenshots of the page, narrow and wide, light and dark.
-    Look(screenshots::ScreenshotOptions),
+    Screenshots(screenshots::ScreenshotOptions),
     /// Record the missing and stale gallery previews from a built page.
     Previews {
         dist: PathBuf,
@@ -42,7 +42,7 @@ fn main() -> ExitCode {
         Task::E2e(options) => e2e::runner::run(&options),
         Task::Vectors(options) => e2e::vectors::run(&options),
         Task::Package { dist } => e2e::package::run(&dist),
-        Task::Look(options) => screenshots::run(&options).map(|()| true),
+        Task::Screenshots(options) => screenshots::run(&options).map(|()| true),
         Task::Previews { dist, all } => previews::update(&dist, all).map(|()| true),
         Task::Bench { names, dist } => {
             names.iter().try_fold(true, |passed, name| Ok(bench::run(name, &dist)? && passed))

@@ -51,9 +51,9 @@ impl OracleClient {
             Self::Browser { window, .. } => {
                 let mut answers = Vec::new();
                 for batch in requests.chunks(BATCH) {
-                    let script = "return arguments[0].map(question => window.oracle(question));";
+                    let script = "return arguments[0].map(request => window.oracle(request));";
                     let response = window.run(script, &[json!(batch)])?;
-                    let response = response.as_array().ok_or("the oracle gives no list")?;
+                    let response = response.as_array().ok_or("the oracle did not return an array")?;
                     answers.extend(
                         response.iter().map(|it| it.as_str().unwrap_or_default().to_owned()),
                     );
@@ -78,13 +78,13 @@ impl OracleClient {
                 let script = "
                     const bytes = Uint8Array.from(arguments[1], letter => letter.charCodeAt(0));
                     const began = performance.now();
-                    const answer = JSON.parse(window.judge(arguments[0], bytes, BigInt(arguments[2])));
+                    const answer = JSON.parse(window.checkHistory(arguments[0], bytes, BigInt(arguments[2])));
                     if (!answer.problem) {
                         answer.microseconds = Math.round(1000 * (performance.now() - began));
                     }
                     return JSON.stringify(answer);";
                 let response = window.run(script, &[json!(kind), json!(letters), json!(budget)])?;
-                Ok(response.as_str().ok_or("the judge gives no text")?.to_owned())
+                Ok(response.as_str().ok_or("the checker did not return a string")?.to_owned())
             }
         }
     }
@@ -94,9 +94,9 @@ const PAGE: &str = r#"<!doctype html>
 <meta charset="utf-8">
 <title>Oracle</title>
 <script type="module">
-  import init, { answer, judge } from "./oracle.js";
+  import init, { check_history, check_vector } from "./oracle.js";
   await init();
-  window.judge = judge;
-  window.oracle = answer;
+  window.checkHistory = check_history;
+  window.oracle = check_vector;
 </script>
 "#;

@@ -32,7 +32,7 @@ pub fn create_dir(dir: &Path) -> Result<(), String> {
 
 pub fn read(file: &Path) -> Result<String, String> {
     std::fs::read_to_string(file).map_err(|error| match error.kind() {
-        std::io::ErrorKind::InvalidData => format!("{} is no text", file.display()),
+        std::io::ErrorKind::InvalidData => format!("{} is not valid UTF-8", file.display()),
         _ => format!("{}: {error}", file.display()),
     })
 }

@@ -35,7 +35,7 @@ impl Server {
         let dir = std::env::temp_dir().join(format!("shardlab-{name}-{}", std::process::id()));
         let _ = std::fs::remove_dir_all(&dir);
         std::fs::create_dir_all(&dir).map_err(|error| error.to_string())?;
-        // The server refuses to run as root, so the folder must be another user's then.
+        // PostgreSQL refuses to run as root, so hand the directory to `postgres` if possible.
         let _ = Command::new("chown").arg("postgres").arg(&dir).stderr(Stdio::null()).status();
         let data = dir.join("data");
         let mut initdb = command("initdb");
@@ -67,7 +67,7 @@ impl Server {
                 return Ok(server);
             }
         }
-        Err("it did not start within ten seconds".to_owned())
+        Err("PostgreSQL did not start within ten seconds".to_owned())
     }
 
     /// The socket directory, for `PGHOST`.
@@ -107,8 +107,8 @@ impl Client {
         shell.args(["-c", psql]).env("PGHOST", server.dir());
         shell.stdin(Stdio::piped()).stdout(Stdio::piped());
         let mut process = shell.spawn().expect("psql starts");
-        let input = process.stdin.take().expect("its input");
-        let lines = BufReader::new(process.stdout.take().expect("its output")).lines();
+        let input = process.stdin.take().expect("stdin is piped");
+        let lines = BufReader::new(process.stdout.take().expect("stdout is piped")).lines();
         let (sender, output) = channel();
         std::thread::spawn(move || {
             for line in lines.map_while(Result::ok) {
@@ -128,12 +128,12 @@ impl Client {
         &self.pid
     }
 
-    /// Begins a statement.
+    /// Sends a statement without waiting. An echoed `~` marks the end of its output.
     ///
     /// # Panics
     /// If `psql` has ended.
     pub fn send(&mut self, text: &str) {
-        writeln!(self.input, "{text}\n\\echo ~").expect("psql listens");
+        writeln!(self.input, "{text}\n\\echo ~").expect("failed to write to psql");
     }
 
     /// Appends output until the statement completes. Returns false on timeout.
@@ -197,14 +197,14 @@ pub fn normalize_response(lines: &[String]) -> String {
         return rows.join(",");
     };
     let known = [
-        ("due to concurrent", "changed"),
-        ("due to read/write", "dependencies"),
+        ("due to concurrent", "concurrent-update"),
+        ("due to read/write", "serialization-failure"),
         ("deadlock", "deadlock"),
-        ("duplicate key", "exists"),
-        ("could not obtain lock", "locked"),
+        ("duplicate key", "unique-violation"),
+        ("could not obtain lock", "lock-not-available"),
         ("transaction is aborted", "aborted"),
-        ("savepoint", "nosavepoint"),
-        ("foreign key", "linked"),
+        ("savepoint", "invalid-savepoint"),
+        ("foreign key", "foreign-key-violation"),
     ];
     let word = known.iter().find(|(part, _)| error.contains(part));
     word.map_or_else(|| error.clone(), |(_, word)| (*word).to_owned())

@@ -1,4 +1,4 @@
-//! `cargo xtask look`: screenshots of the page.
+//! `cargo xtask screenshots`: screenshots of the page.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -9,12 +9,12 @@ use crate::paths;
 use crate::static_server::StaticServer;
 use crate::webdriver::{Engine, Window};
 
-/// Which pictures to take.
+/// Selects the screenshots to take.
 #[derive(Debug, Clone, clap::Args)]
 pub struct ScreenshotOptions {
-    /// What follows the address of the page, `#…` or `?…`; none means the start page.
+    /// URL suffixes (`#…` or `?…`). Defaults to the start page.
     states: Vec<String>,
-    /// Where the pictures go.
+    /// Output directory.
     #[arg(long)]
     out: Option<PathBuf>,
     /// Widths in pixels; under 600 the page is shown as on a phone.
@@ -27,10 +27,10 @@ pub struct ScreenshotOptions {
     /// `type text`, `wait 500`, `script return 1`, `shot name`.
     #[arg(long = "do", default_value = "")]
     steps: String,
-    /// A folder that is already built; without it the page is built first.
+    /// Directory of the built page. If omitted, `cargo xtask screenshots` builds it.
     #[arg(long)]
     dist: Option<PathBuf>,
-    /// The whole length of the page rather than its first screen.
+    /// Capture the full page instead of the viewport.
     #[arg(long)]
     full: bool,
     /// Milliseconds to wait after the page has started.
@@ -40,9 +40,9 @@ pub struct ScreenshotOptions {
 
 /// Takes screenshots and prints their paths and the console output.
 pub fn run(options: &ScreenshotOptions) -> Result<(), String> {
-    let dist = options.dist.as_deref().ok_or("pass --dist, or use `cargo xtask look`")?;
+    let dist = options.dist.as_deref().ok_or("pass --dist, or use `cargo xtask screenshots`")?;
     if !dist.join("index.html").is_file() {
-        return Err(format!("{} holds no page: there is no index.html", dist.display()));
+        return Err(format!("no index.html in {}", dist.display()));
     }
     let site = StaticServer::open(dist)?;
     let out = options.out.clone().unwrap_or_else(|| paths::scratch().join("look"));
@@ -113,9 +113,9 @@ fn run_step(
             std::thread::sleep(Duration::from_millis(millis));
             return Ok(());
         }
-        _ => return Err("no such step: click, hover, key, type, wait, script or shot".to_owned()),
+        _ => return Err("unknown step; expected one of: click, hover, key, type, wait, script, shot".to_owned()),
     }
-    // What a step changes is drawn in the next frames.
+    // Let the page render the result.
     std::thread::sleep(Duration::from_millis(250));
     Ok(())
 }
@@ -138,7 +138,7 @@ fn screenshot(
     window.screenshot(file)
 }
 
-/// A file name for a state: its number and its first readable letters.
+/// Derives a file name from a URL suffix and its index.
 fn name(number: usize, state: &str) -> String {
     let letters = state.chars().filter(char::is_ascii_alphanumeric).take(24);
     let word: String = letters.collect();

@@ -9,18 +9,18 @@ use shardlab::sql::value::Row;
 /// One statement and one response per line. ASCII separators delimit rows and values.
 const SCRIPT: &str = r#"
 import sqlite3, sys
-base = sqlite3.connect(":memory:")
-def said(value):
+connection = sqlite3.connect(":memory:")
+def format_value(value):
     if value is None: return "N"
     if isinstance(value, int): return "%d.000000" % value
     if isinstance(value, float): return "%.6f" % (value + 0.0)
     return "T" + value
 for line in sys.stdin:
     try:
-        rows = base.execute(line).fetchall()
-        print("\x1e".join(["="] + ["\x1f".join(said(value) for value in row) for row in rows]), flush=True)
-    except Exception as problem:
-        print("!" + str(problem).replace("\n", " "), flush=True)
+        rows = connection.execute(line).fetchall()
+        print("\x1e".join(["="] + ["\x1f".join(format_value(value) for value in row) for row in rows]), flush=True)
+    except Exception as error:
+        print("!" + str(error).replace("\n", " "), flush=True)
 "#;
 
 /// A running SQLite.
@@ -83,12 +83,12 @@ pub fn format_rows(rows: &[Row]) -> Vec<String> {
         Value::Boolean(truth) => format!("{}.000000", i64::from(*truth)),
         // UNION may keep either 9 or 9.0, so both format alike.
         Value::Integer(number) => format!("{number}.000000"),
-        // Likewise of 0.0 and -0.0.
+        // Adding 0.0 normalizes -0.0.
         Value::Real(number) => format!("{:.6}", number + 0.0),
         Value::Numeric(number) => format!("{:.6}", number.to_f64()),
         Value::Text(text) => format!("T{text}"),
         Value::Bytes(bytes) => format!("B{bytes:?}"),
-        // SQLite has no times.
+        // SQLite stores dates and times as text.
         time => format!("T{}", time.to_text(shardlab::sql::Dialect::Sqlite)),
     };
     rows.iter().map(|row| row.iter().map(format_value).collect::<Vec<_>>().join("\u{1f}")).collect()

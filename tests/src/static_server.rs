@@ -19,17 +19,17 @@ use crate::paths;
 /// Not the root, because the page must work under any base path.
 const BASE_PATH: &str = "/some/folder/";
 
-/// Serves the page with an injected fault: under `/bad/cut/wasm/`, files ending in `wasm` are truncated.
-pub const FAULT_PREFIX: &str = "/bad/";
+/// Prefix for fault injection: `/fault/truncated/wasm/` truncates files whose names end in `wasm`.
+pub const FAULT_PREFIX: &str = "/fault/";
 
-/// A page of the same host that is always there and always empty.
+/// An empty same-origin page, served even in offline mode.
 pub const BLANK: &str = "/blank";
 /// After a request for this path, the server drops requests for files.
-pub const GO_OFFLINE: &str = "/off";
+pub const GO_OFFLINE: &str = "/offline";
 /// Restores normal service.
-pub const GO_ONLINE: &str = "/on";
+pub const GO_ONLINE: &str = "/online";
 /// Simulates a new build until `GO_ONLINE` is requested.
-pub const REDEPLOY: &str = "/renew";
+pub const REDEPLOY: &str = "/redeploy";
 
 #[derive(Debug, Default)]
 struct ServerState {
@@ -230,12 +230,12 @@ fn locate(dist: &Path, path: &str) -> Option<(PathBuf, Option<Fault>)> {
         Some(bad) => {
             let mut parts = bad.splitn(3, '/');
             let fault = match parts.next()? {
-                "gone" => Fault::Missing,
-                "cut" => Fault::Truncated,
+                "missing" => Fault::Missing,
+                "truncated" => Fault::Truncated,
                 "dropped" => Fault::Dropped,
-                "late" => Fault::Delayed,
+                "delayed" => Fault::Delayed,
                 "stalled" => Fault::Stalled,
-                "other" => Fault::WrongBuild,
+                "wrong-build" => Fault::WrongBuild,
                 _ => return None,
             };
             let suffix = parts.next()?;
@@ -296,8 +296,8 @@ mod tests {
         let dist = Path::new("dist");
         let found = |path| locate(dist, path);
         assert_eq!(found("/some/folder/a.js?x=1"), Some((dist.join("a.js"), None)));
-        assert_eq!(found("/bad/cut/js/a.js"), Some((dist.join("a.js"), Some(Fault::Truncated))));
-        assert_eq!(found("/bad/cut/wasm/a.js"), Some((dist.join("a.js"), None)));
+        assert_eq!(found("/fault/truncated/js/a.js"), Some((dist.join("a.js"), Some(Fault::Truncated))));
+        assert_eq!(found("/fault/truncated/wasm/a.js"), Some((dist.join("a.js"), None)));
         assert_eq!(found("/a.js"), None);
         assert_eq!(found("/some/folder/../secret"), None);
     }

@@ -24,9 +24,9 @@ const NOT_APPLICABLE: &str = "does not apply: ";
 
 /// Each case ID with its test names or exemption.
 fn rows() -> Vec<(String, String)> {
-    let table = paths::read(&paths::root().join("tests/golden/table/raft.txt")).expect("the table");
+    let table = paths::read(&paths::root().join("tests/golden/table/raft.txt")).expect("failed to read the table");
     let row = |line: &str| {
-        let (id, rest) = line.split_once(' ').expect("an id and more");
+        let (id, rest) = line.split_once(' ').expect("each row has an ID and a value");
         (id.to_owned(), rest.trim().to_owned())
     };
     table.lines().skip(1).map(row).collect()
@@ -39,7 +39,7 @@ fn test_names() -> BTreeSet<String> {
             if file.extension().is_none_or(|kind| kind != "rs") {
                 continue;
             }
-            let source = paths::read(&file).expect("a source");
+            let source = paths::read(&file).expect("failed to read a source file");
             let mut lines = source.lines().map(str::trim);
             while let Some(line) = lines.next() {
                 if line == "#[test]" {
@@ -75,7 +75,7 @@ fn every_case_is_listed_once() {
     let rows = rows();
     let known: Vec<&str> = rows.iter().map(|(id, _)| id.as_str()).collect();
     let unique: BTreeSet<&str> = known.iter().copied().collect();
-    assert_eq!(unique.len(), known.len(), "one stands twice");
+    assert_eq!(unique.len(), known.len(), "duplicate case ID");
     for (category, count) in CATEGORIES {
         for number in 1..=count {
             let id = format!("{category}{number}");

@@ -9,8 +9,8 @@ use shardlab_testkit::{assert_holds, open, run_headless};
 #[test]
 fn commands_of_another_lab_are_rejected() {
     for (command, message) in [
-        ("c1: cas x 1 2", "Only a replicated store"),
-        ("at 1s transfer leader to n2", "Only the nodes of a \"raft\" cluster"),
+        ("c1: cas x 1 2", "this command requires a consensus cluster"),
+        ("at 1s transfer leader to n2", "this command requires a `raft` cluster"),
     ] {
         let mut session = Session::open(LABS, &format!("ring 3 nodes\n{command}"));
         session.run_to_end();
@@ -25,7 +25,7 @@ fn a_transaction_step_on_a_ring_is_marked() {
     let (_, diagnostics) = parse(LABS, text);
     let [diagnostic] = &diagnostics[..] else { panic!("{diagnostics:?}") };
     assert_eq!(text[diagnostic.start as usize..diagnostic.end as usize].trim_end(), "t1: commit");
-    assert!(diagnostic.message.contains("Only the nodes of a \"database\""), "{diagnostic:?}");
+    assert!(diagnostic.message.contains("requires a `database`"), "{diagnostic:?}");
 }
 
 #[test]
@@ -54,5 +54,5 @@ fn a_wiped_replica_catches_up_while_writes_go_on() {
 #[test]
 fn an_invariant_of_another_lab_suggests_the_local_one() {
     let hints = Session::open(LABS, "transfers 3 shards\nexpect serializable\n").diagnostics();
-    assert!(hints[0].message.ends_with("Here there is serializable-transfers."), "{hints:?}");
+    assert!(hints[0].message.ends_with("did you mean `serializable-transfers`?"), "{hints:?}");
 }

@@ -168,15 +168,15 @@ fn trace_is_stable_under_seeking_printing_and_reordering() {
             continue;
         }
         let variants = [
-            ("pieces and seeking", hash_with_seeks(text)),
+            ("incremental computation and seeking", hash_with_seeks(text)),
             ("printing", hash(&printed(text))),
-            ("another order of statements", hash(&reorder_timed_statements(text))),
+            ("reordering statements", hash(&reorder_timed_statements(text))),
         ];
         let blamed =
             variants.iter().filter(|variant| variant.1 != expected).map(|variant| variant.0);
         differing.push(format!("{name}: {}", blamed.collect::<Vec<_>>().join(", ")));
     }
-    assert!(differing.is_empty(), "another trace by\n{}", differing.join("\n"));
+    assert!(differing.is_empty(), "the trace changed under:\n{}", differing.join("\n"));
 }
 
 /// Reorders the `at` statements, keeping each with its continuation and `after` lines.

@@ -31,18 +31,18 @@ fn query_postgres(server: &Server, statements: &[String]) -> Vec<Vec<String>> {
     );
     for statement in statements {
         text +=
-            &format!("{statement};\n\\if :ERROR\n\\echo !\n\\endif\n\\echo {RESULT_DELIMITER}\n");
+            &format!("{statement};\n\\if :ERROR\n\\echo ERROR :SQLSTATE\n\\endif\n\\echo {RESULT_DELIMITER}\n");
     }
-    let mut input = process.stdin.take().expect("its input");
+    let mut input = process.stdin.take().expect("stdin is piped");
     // Write from another thread, or psql could deadlock on a full output pipe.
     let writer = std::thread::spawn(move || input.write_all(text.as_bytes()));
     let output = process.wait_with_output().expect("psql ends");
-    writer.join().expect("the thread ends").expect("psql listens");
+    writer.join().expect("the thread ends").expect("failed to write to psql");
     let mut results = vec![Vec::new()];
     for line in String::from_utf8_lossy(&output.stdout).lines() {
         match line {
             RESULT_DELIMITER => results.push(Vec::new()),
-            line => results.last_mut().expect("there is one").push(line.to_owned()),
+            line => results.last_mut().expect("`results` is never empty").push(line.to_owned()),
         }
     }
     results.truncate(statements.len());

@@ -60,10 +60,15 @@ fn format_step(step: &StatementStatus) -> String {
             rows.join(",")
         }
         StatementStatus::Done(_) => String::new(),
-        StatementStatus::Blocked(_) => String::from("waits"),
-        StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("changed"),
-        StatementStatus::Failed(TxnError::Locked(_)) => String::from("locked"),
-        StatementStatus::Failed(other) => format!("{other:?}").to_lowercase(),
+        StatementStatus::Blocked(_) => String::from("blocked"),
+        StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("concurrent-update"),
+        StatementStatus::Failed(TxnError::Locked(_)) => String::from("lock-not-available"),
+        StatementStatus::Failed(TxnError::SerializationFailure) => String::from("serialization-failure"),
+        StatementStatus::Failed(TxnError::Deadlock) => String::from("deadlock"),
+        StatementStatus::Failed(TxnError::Exists) => String::from("unique-violation"),
+        StatementStatus::Failed(TxnError::NoSavepoint) => String::from("invalid-savepoint"),
+        StatementStatus::Failed(TxnError::Aborted) => String::from("aborted"),
+        StatementStatus::Failed(other) => format!("{other:?}"),
     }
 }
 
@@ -164,11 +169,11 @@ impl Trial<'_> {
         if ours == "deadlock" || theirs == "deadlock" {
             return Some(TrialOutcome::Deadlock);
         }
-        let aborted = |word: &str| word == "dependencies";
+        let aborted = |word: &str| word == "serialization-failure";
         if level == IsolationLevel::Serializable && (aborted(ours) || aborted(theirs)) {
             return Some(TrialOutcome::SerializationMismatch { ours: aborted(ours) });
         }
-        panic!("{level:?}: ours beside theirs\n{}", self.transcript.join("\n"));
+        panic!("{level:?}: results differ (ours | PostgreSQL)\n{}", self.transcript.join("\n"));
     }
 
     /// Records our result and compares it with PostgreSQL's.
@@ -195,7 +200,7 @@ impl Trial<'_> {
             let mut output = Vec::new();
             let completed = self.clients[session].finishes_unblocked(self.control, &mut output);
             let theirs =
-                if completed { normalize_response(&output) } else { String::from("waits") };
+                if completed { normalize_response(&output) } else { String::from("blocked") };
             self.outcome = self
                 .compare(session, &format_step(ours), &theirs, level)
                 .unwrap_or(TrialOutcome::Same);
@@ -215,7 +220,7 @@ impl Trial<'_> {
             self.outcome = TrialOutcome::Race;
         }
         for (id, step) in unblocked {
-            let other = self.txn_ids.iter().position(|known| *known == id).expect("one of these");
+            let other = self.txn_ids.iter().position(|known| *known == id).expect("the transaction belongs to this trial");
             self.record_result(other, &step, level);
         }
     }
@@ -301,7 +306,7 @@ fn run_trial(clients: &mut [Client], control: &mut Client, seed: u64) -> (TrialO
             has_serial_order(&Engine::new(INITIAL_ROWS), &trial.committed, &trial.engine.rows());
         assert!(
             is_serial,
-            "no order explains {:?}\n{}",
+            "no serial order explains {:?}\n{}",
             trial.committed,
             trial.transcript.join("\n")
         );
@@ -355,12 +360,14 @@ fn interleavings_match_postgres() {
         }
     }
     println!(
-        "{trials} plays: {same} the same to the end, {timing_dependent} up to a deadlock or a race; serializable ones were \
-         refused by us alone {ours} times, by the server alone {theirs} times"
+        "{trials} trials: {same} identical, {timing_dependent} identical until a deadlock or \
+         race; serialization failures: {ours} only here, {theirs} only in PostgreSQL"
     );
+    // Percentage of the serializable trials, which are a third of all trials.
     let rate = |count: u32| f64::from(count) * 300.0 / trials as f64;
     println!(
-        "each serializable play of ours has a serial order; we refused first in {:.2} % of them, and the server refused needlessly in {false_positives} ({:.2} %)",
+        "all serializable trials have a serial order; we aborted first in {:.2}%; PostgreSQL had \
+         {false_positives} false positives ({:.2}%)",
         rate(ours),
         rate(false_positives)
     );

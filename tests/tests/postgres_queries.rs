@@ -2,7 +2,7 @@
 
 use harness::postgres::{Client, Server};
 use shardlab::sql::distributed_planner::JoinStrategy;
-use shardlab::sql::{Cluster, Dialect, Value};
+use shardlab::sql::{Cluster, Dialect, SqlState, Value};
 use shardlab_testkit::report_skipped;
 use shardlab_testkit::scale;
 use shardlab_testkit_sql::random::GeneratedQuery;
@@ -32,14 +32,14 @@ fn query_cluster(cluster: &mut Cluster, sql: &str) -> Vec<String> {
             .iter()
             .map(|row| row.iter().map(cell).collect::<Vec<_>>().join("|"))
             .collect(),
-        Err(error) if error.message.ends_with("already") => vec!["taken".into()],
-        Err(error) => vec![error.message.clone()],
+        Err(error) if error.state == SqlState::UniqueViolation => vec!["unique-violation".into()],
+        Err(error) => vec![error.to_string()],
     }
 }
 
 fn query_postgres(client: &mut Client, sql: &str) -> Vec<String> {
     let rows = client.query(&format!("{sql};"));
-    if rows.iter().any(|it| it.contains("duplicate key")) { vec!["taken".into()] } else { rows }
+    if rows.iter().any(|it| it.contains("duplicate key")) { vec!["unique-violation".into()] } else { rows }
 }
 
 /// Randomizes the planner options and shard keys, favouring colocation. Returns the SQL it ran.

@@ -22,20 +22,9 @@ fn format_reply(reply: &Result<Reply, SqlError>) -> String {
             rows.sort_unstable();
             rows.join(",")
         }
-        Err(error) => {
-            let known = [
-                ("due to concurrent", "changed"),
-                ("due to read/write", "dependencies"),
-                ("deadlock", "deadlock"),
-                ("already", "exists"),
-                ("could not obtain lock", "locked"),
-                ("transaction is aborted", "aborted"),
-                ("savepoint", "nosavepoint"),
-                ("foreign key", "linked"),
-            ];
-            let word = known.iter().find(|(part, _)| error.message.contains(part));
-            word.map_or_else(|| error.message.clone(), |(_, word)| (*word).to_owned())
-        }
+        // Transaction errors use PostgreSQL's wording, which tells apart the two kinds of
+        // serialization failure that share a SQLSTATE.
+        Err(error) => normalize_response(&[format!("ERROR:  {error}")]),
     }
 }
 
@@ -62,13 +51,13 @@ impl Trial<'_> {
     fn compare(&mut self, index: usize, ours: &str) -> Option<TrialOutcome> {
         let mut output = Vec::new();
         let completed = self.clients[index].finishes_unblocked(self.control, &mut output);
-        let theirs = if completed { normalize_response(&output) } else { String::from("waits") };
+        let theirs = if completed { normalize_response(&output) } else { String::from("blocked") };
         self.transcript.push(format!("{}: {ours} | {theirs}", index + 1));
         if ours == theirs {
             None
         } else if ours == "deadlock" || theirs == "deadlock" {
             Some(TrialOutcome::Deadlock)
-        } else if ours == "dependencies" || theirs == "dependencies" {
+        } else if ours == "serialization-failure" || theirs == "serialization-failure" {
             Some(TrialOutcome::SerializationMismatch)
         } else {
             Some(TrialOutcome::Mismatch)
@@ -82,7 +71,7 @@ impl Trial<'_> {
             parse(text, Dialect::Postgres).unwrap_or_else(|it| panic!("{}", it.render(text)));
         let ours = match self.cluster.start(index as u32 + 1, &parsed[0].0) {
             Progress::Done(reply) => format_reply(&reply),
-            Progress::Blocked => String::from("waits"),
+            Progress::Blocked => String::from("blocked"),
         };
         self.clients[index].send(&format!("{text};"));
         if let Some(outcome) = self.compare(index, &ours) {
@@ -153,7 +142,7 @@ fn run_trial(
         for all in if with_foreign_keys { &[ALL, ALL_CHILDREN][..] } else { &[ALL] } {
             let ours = format_reply(&trial.cluster.run(all).map(|mut it| it.remove(0)));
             let theirs = normalize_response(&trial.control.query(&format!("{all};")));
-            output.push(format!("in the end: {ours} | {theirs}"));
+            output.push(format!("final rows: {ours} | {theirs}"));
             if ours != theirs {
                 return (TrialOutcome::Mismatch, output.join("\n"));
             }
@@ -181,7 +170,7 @@ fn sessions_match_postgres() {
 #[test]
 #[ignore = "full tier: needs PostgreSQL"]
 fn sessions_with_foreign_keys_match_postgres() {
-    compare("links", true);
+    compare("foreign-keys", true);
 }
 
 fn compare(name: &str, with_foreign_keys: bool) {
@@ -206,8 +195,8 @@ fn compare(name: &str, with_foreign_keys: bool) {
         }
     }
     println!(
-        "{trials} plays: {same} the same to the end, {timing_dependent} up to a deadlock or a race, {aborted} until one alone refused \
-         a serializable transaction"
+        "{trials} trials: {same} identical, {timing_dependent} identical until a deadlock or \
+         race, {aborted} until a serialization failure in only one engine"
     );
     let shown = mismatches.iter().take(12).map(String::as_str).collect::<Vec<_>>().join("\n\n");
     assert!(mismatches.is_empty(), "{} differ:\n{shown}", mismatches.len());

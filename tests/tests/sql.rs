@@ -58,7 +58,7 @@ fn random_queries_match_sqlite() {
     let mut mismatches = 0;
     for seed in scale::seeds(2, 1..=8) {
         let mut generator = random::QueryGenerator::new(seed);
-        let mut sqlite = Oracle::new().expect("it was there just now");
+        let mut sqlite = Oracle::new().expect("availability was checked above");
         let mut clusters: Vec<Cluster> =
             sharding_configs(Dialect::Sqlite).into_iter().map(Cluster::new).collect();
         for statement in generator.setup_statements() {

@@ -10,8 +10,8 @@ use shardlab_testkit_sql::{cluster, reply, rows};
 const ANSWERS: &str = "tests/golden/tpch.json";
 
 fn recorded_results() -> Vec<Vec<String>> {
-    let text = paths::read(&paths::root().join(ANSWERS)).expect("the answers are there");
-    serde_json::from_str(&text).expect("they are JSON")
+    let text = paths::read(&paths::root().join(ANSWERS)).expect("failed to read the recorded results");
+    serde_json::from_str(&text).expect("the recorded results are invalid JSON")
 }
 
 #[test]

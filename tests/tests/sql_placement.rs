@@ -30,7 +30,7 @@ fn shards_of(
             .gateway()
             .sizes("t")
             .and_then(|it| it.iter().position(|rows| *rows == 1))
-            .expect("it lies somewhere")
+            .expect("one shard holds the row")
     };
     keys.iter().map(shard).collect()
 }

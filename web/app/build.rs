@@ -29,7 +29,7 @@ fn main() -> std::io::Result<()> {
         let [title, summary, tags] =
             ["title", "summary", "tags"].map(|keyword| field(&text, keyword));
         let word_count = |text: &str| text.split_whitespace().count();
-        let captions = text.lines().filter_map(|line| line.split_once("say \""));
+        let captions = text.lines().filter_map(|line| line.split_once("caption \""));
         let caption_seconds = captions
             .map(|line| word_count(line.1) / WORDS_PER_SECOND + SECONDS_PER_CAPTION)
             .sum::<usize>();

@@ -27,14 +27,15 @@ pub fn bench_sql(rounds: u32) -> Vec<f64> {
 }
 
 pub(crate) fn time_sql(rounds: u32) -> Vec<f64> {
+    const QUERY_COUNT: usize = 4;
     let clock = web_sys::window().and_then(|window| window.performance());
     let now = || clock.as_ref().map_or(0.0, web_sys::Performance::now);
     let (mut orders, mut least) =
-        (shardlab::sql::benchmark::OrdersBenchmark::new(1), vec![f64::MAX; 4]);
-    for at in 0..4 * rounds as usize {
+        (shardlab::sql::benchmark::OrdersBenchmark::new(1), vec![f64::MAX; QUERY_COUNT]);
+    for at in 0..QUERY_COUNT * rounds as usize {
         let began = now();
-        if orders.run_query(at % 4) {
-            least[at % 4] = least[at % 4].min(now() - began);
+        if orders.run_query(at % QUERY_COUNT) {
+            least[at % QUERY_COUNT] = least[at % QUERY_COUNT].min(now() - began);
         }
     }
     least
@@ -61,6 +62,6 @@ pub fn bench_seek(text: &str, events: u32, moments: &[f64]) -> Vec<f64> {
 
 /// Panics, so that tests can check the crash screen.
 #[wasm_bindgen]
-pub fn fall_on_purpose(words: &str) {
+pub fn trigger_panic(words: &str) {
     panic!("{words}");
 }

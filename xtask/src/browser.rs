@@ -120,6 +120,7 @@ impl Browser {
     }
 }
 
+/// Returns the paths of the driver and the browser.
 fn find_system_chrome() -> Option<(PathBuf, PathBuf)> {
     let chosen = std::env::var("CHROME_BIN").unwrap_or_default();
     let macos = "/Applications/Google Chrome.app/Contents/MacOS/Google Chrome";

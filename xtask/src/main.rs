@@ -25,23 +25,24 @@ enum Task {
         #[arg(long)]
         package: bool,
         /// Public URL of the page. Only needed for the image in link previews.
-        #[arg(long, conflicts_with = "package", value_parser = build::parse_public_url)]
-        address: Option<String>,
+        #[arg(long, alias = "address", conflicts_with = "package")]
+        #[arg(value_parser = build::parse_public_url)]
+        public_url: Option<String>,
     },
     /// Run the CI checks, or every check with --full.
     Test(test::Options),
     /// Benchmark the engine against other implementations.
     Bench(bench::Options),
     /// Take screenshots of the page, narrow and wide, light and dark.
-    #[command(disable_help_flag = true)]
-    Look {
-        /// Passed to `harness look`; see `cargo xtask look --help`.
+    #[command(alias = "look", disable_help_flag = true)]
+    Screenshots {
+        /// Passed to `harness screenshots`; see `cargo xtask screenshots --help`.
         #[arg(allow_hyphen_values = true)]
         args: Vec<String>,
     },
     /// Record the missing and stale gallery previews in `static/previews`.
     Previews {
-        /// Record all of them, as needed after a change to the stage's markup or to verdict wording.
+        /// Record all previews, as needed after changing the cluster drawing or verdict wording.
         #[arg(long)]
         all: bool,
     },
@@ -60,10 +61,10 @@ fn main() -> Result<()> {
     match Task::parse() {
         Task::Serve { port } => build::serve(port),
         Task::Build { package: true, .. } => build::package().map(drop),
-        Task::Build { address, .. } => build::release_page(address.as_deref()).map(drop),
+        Task::Build { public_url, .. } => build::release_page(public_url.as_deref()).map(drop),
         Task::Test(options) => test::run(&options),
         Task::Bench(options) => bench::run(&options),
-        Task::Look { args } => task::look(&args),
+        Task::Screenshots { args } => task::screenshots(&args),
         Task::Previews { all } => task::previews(all),
         Task::Setup { full } => task::setup(full),
         Task::PostBuild => post_build::run(&PathBuf::from(std::env::var("TRUNK_STAGING_DIR")?)),

@@ -12,7 +12,12 @@ pub fn kinds() -> impl Iterator<Item = &'static str> {
 
 const STEPS_PER_SLICE: u64 = 1_000_000;
 
-/// `budget` limits the search steps; `clock` returns microseconds.
+/// Checks a history within `budget` search steps. `clock` returns microseconds.
+///
+/// Invalid input yields `problem` (the error message) and `line`. Otherwise the report has the
+/// `verdict`, `work` (search steps) and `places` (search states visited). A violation adds
+/// `culprit` (the operation that cannot be linearized), `before` (the length of the linearized
+/// prefix) and `smallest` (a minimal counterexample).
 pub(crate) fn check_history(
     kind: &str,
     bytes: &[u8],
@@ -45,6 +50,7 @@ pub(crate) fn check_history(
     };
     let verdict = checker.decide();
     let elapsed = clock() - start;
+    // Keep going after the verdict to minimize the counterexample.
     while !checker.advance(STEPS_PER_SLICE) {}
     let (work, states) = checker.spent();
     let mut answer = json!({
@@ -74,11 +80,17 @@ pub(crate) fn check_history(
 
 fn operation_json(history: &History, operation: u32, multi_key: bool) -> Value {
     let it = &history.operations[operation as usize];
+    let description = if multi_key {
+        history.format_operation_with_keys(operation)
+    } else {
+        history.format_operation(operation)
+    };
     json!({
         "line": it.return_ref,
         "called": it.call_ref,
         "returned": it.return_ref,
         "client": history.client_name(operation),
-        "told": if multi_key { history.format_operation_with_keys(operation) } else { history.format_operation(operation) },
+        // The operation in readable form, such as `put 1`.
+        "told": description,
     })
 }

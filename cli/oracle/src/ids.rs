@@ -25,15 +25,15 @@ pub(crate) fn evaluate(vector: &TestVector<'_>) -> Result<ComputedFields, Vector
     let kind = match kind.as_str() {
         "uuidv4" | "uuid4" => IdScheme::Uuid4,
         "uuidv7" | "uuid7" => IdScheme::Uuid7,
-        it if it.starts_with("ulid") => IdScheme::Ulid,
-        it if it.starts_with("instagram") => IdScheme::Instagram,
-        it if it.starts_with("discord") => IdScheme::Discord,
-        it if it.starts_with("snowflake") => match vector.number("epoch_ms") {
+        name if name.starts_with("ulid") => IdScheme::Ulid,
+        name if name.starts_with("instagram") => IdScheme::Instagram,
+        name if name.starts_with("discord") => IdScheme::Discord,
+        name if name.starts_with("snowflake") => match vector.number("epoch_ms") {
             Ok(snowflake::DISCORD_EPOCH) => IdScheme::Discord,
             _ => IdScheme::Snowflake,
         },
         "composite" | "pinterest" => IdScheme::Composite,
-        it => return Err(VectorError::UnknownIdKind(it.into())),
+        name => return Err(VectorError::UnknownIdKind(name.into())),
     };
     match id(vector, kind)? {
         Some(id) => decoded_fields(vector, kind, id),
@@ -64,7 +64,7 @@ fn check_rejection(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
     // Echoing the input makes the comparison succeed.
     let actual = match decode(vector.text(field)?) {
         Err(_) => vector.0[field].clone(),
-        Ok(_) => json!("an id"),
+        Ok(_) => json!("accepted as a valid ID"),
     };
     Ok(vec![(field.to_owned(), actual)])
 }
@@ -79,13 +79,12 @@ fn check_successor(vector: &TestVector<'_>, kind: &str) -> Result<ComputedFields
     let time = IdScheme::Ulid.parts(last).time;
     let next =
         IdGenerator::resume_after(IdScheme::Ulid, last).generate(time, &mut Rng::derive(1, 1));
-    let refused = Value::Null;
     let expected = &vector.0["next"];
     let actual = match next {
         Ok(id) => json!(ulid::encode(id)),
         // Vectors denote overflow in various ways; accept anything that is not a ULID.
         Err(_) if expected.as_str().is_none_or(|text| text.len() != 26) => expected.clone(),
-        Err(_) => refused,
+        Err(_) => Value::Null,
     };
     let mut fields = vec![("next".to_owned(), actual)];
     if next.is_err() && vector.0.get("next").is_none() {
@@ -164,7 +163,7 @@ fn decoded_fields(
     let readings =
         decode(&kind.format(id)).map_err(|why| VectorError::Undecodable(why.message()))?;
     if !readings.iter().any(|reading| reading.kind == Some(kind)) {
-        fields.push(("kind".to_owned(), json!("not recognised")));
+        fields.push(("kind".to_owned(), json!("not recognized")));
     }
     Ok(fields)
 }
@@ -187,6 +186,6 @@ fn check_dates(vector: &TestVector<'_>, timestamp_ms: u64, fields: &mut Computed
 fn uuid4_random_bits(from: &[u8]) -> Result<u128, VectorError> {
     let all = <[u8; 16]>::try_from(from).map_err(|_| VectorError::RandomLength(from.len()))?;
     let all = u128::from_be_bytes(all);
-    debug_assert!(bytes(&hex(from)).is_some(), "what is written is read");
+    debug_assert!(bytes(&hex(from)).is_some(), "hex encoding must round-trip");
     Ok(all >> 80 << 74 | (all >> 64 & 0xfff) << 62 | all & ((1 << 62) - 1))
 }

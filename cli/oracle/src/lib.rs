@@ -27,7 +27,7 @@ pub fn answer(question: &str) -> String {
     }
 }
 
-/// Checks a history in format `kind` within `budget` search steps. Returns JSON.
+/// Checks a history in format `format` within `budget` search steps. Returns JSON.
 #[cfg(not(target_arch = "wasm32"))]
 #[must_use]
 pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
@@ -40,8 +40,8 @@ pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
 #[cfg(target_arch = "wasm32")]
 #[must_use]
 #[wasm_bindgen::prelude::wasm_bindgen]
-pub fn judge(kind: &str, bytes: &[u8], budget: u64) -> String {
-    history::check_history(kind, bytes, budget, &|| 0).to_string()
+pub fn check_history(format: &str, bytes: &[u8], budget: u64) -> String {
+    history::check_history(format, bytes, budget, &|| 0).to_string()
 }
 
 fn check_vector(header: &Value, vector: &Value) -> String {

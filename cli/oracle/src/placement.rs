@@ -16,6 +16,10 @@ use crate::vector::{TestVector, VectorError, hex, number};
 const MAX_MAGLEV_SIZE: u64 = 10_000_000;
 /// The reference jump hash takes the bucket count as an `i32`.
 const MAX_BUCKETS: u64 = (1 << 31) - 1;
+/// Bounds the number of bucket counts that one vector may list.
+const MAX_BUCKET_RANGE: u64 = 100_000;
+/// The weight of every Maglev backend.
+const EQUAL_WEIGHT: u32 = 100;
 
 pub(crate) fn redis(vector: &TestVector<'_>) -> Result<ComputedFields, VectorError> {
     Ok(vec![("slot".to_owned(), json!(redis_slot(&vector.input()?)))])
@@ -34,7 +38,7 @@ pub(crate) fn jump(vector: &TestVector<'_>) -> Result<ComputedFields, VectorErro
             else {
                 return Err(VectorError::field("buckets", "a range"));
             };
-            if high > low.saturating_add(100_000) {
+            if high > low.saturating_add(MAX_BUCKET_RANGE) {
                 return Err(VectorError::field("buckets", "a shorter range"));
             }
             json!((low..=high).map(of).collect::<Result<Vec<_>, _>>()?)
@@ -53,7 +57,7 @@ pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     }
     let order = |value: &Value| -> Option<(u32, u32)> {
         let (offset, skip) = (number(&value[0])?, number(&value[1])?);
-        // Any other skip would never meet a free slot.
+        // A skip that is a multiple of the table size would probe one slot forever.
         (1..size).contains(&skip).then_some(((offset % size) as u32, skip as u32))
     };
     let orders: Option<Vec<(u32, u32)>> = vector.list("offset_skip")?.iter().map(order).collect();
@@ -65,13 +69,13 @@ pub(crate) fn maglev(vector: &TestVector<'_>) -> Result<ComputedFields, VectorEr
     let permutations: Vec<Vec<u64>> = orders.iter().map(permutation).collect();
     let mut computed = vec![
         ("permutation".to_owned(), json!(permutations)),
-        ("table_all".to_owned(), json!(populate(size as u32, &orders, &vec![100; orders.len()]))),
+        ("table_all".to_owned(), json!(populate(size as u32, &orders, &vec![EQUAL_WEIGHT; orders.len()]))),
     ];
     for removed in 0..orders.len() {
         // The remaining backends keep their original indices.
         let mut rest = orders.clone();
         rest.remove(removed);
-        let table = populate(size as u32, &rest, &vec![100; rest.len()]);
+        let table = populate(size as u32, &rest, &vec![EQUAL_WEIGHT; rest.len()]);
         let numbered = |at: u32| at + u32::from(at as usize >= removed);
         let table: Vec<u32> = table.into_iter().map(numbered).collect();
         computed.push((format!("table_without_B{removed}"), json!(table)));

@@ -37,7 +37,7 @@ impl TestVector<'_> {
     }
 
     pub(crate) fn number(&self, field: &str) -> Result<u64, VectorError> {
-        number(&self.0[field]).ok_or_else(|| VectorError::field(field, "a whole number"))
+        number(&self.0[field]).ok_or_else(|| VectorError::field(field, "a non-negative integer"))
     }
 
     pub(crate) fn list(&self, field: &str) -> Result<&Vec<Value>, VectorError> {

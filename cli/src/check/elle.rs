@@ -45,11 +45,11 @@ impl ElleReport {
         let (weakest, stronger) = analysis.violated_levels();
         let strongest = LEVELS.iter().rev().find(|level| analysis.allows(level));
         let mut text = match (weakest.is_empty(), strongest) {
-            _ if analysis.exhausted => format!("{name}: not searched to the end\n"),
-            (true, _) => format!("{name}: nothing speaks against strict-serializable\n"),
-            (false, None) => format!("{name}: not even read-uncommitted\n"),
+            _ if analysis.exhausted => format!("{name}: unknown (search budget exhausted)\n"),
+            (true, _) => format!("{name}: no anomalies found; consistent with strict-serializable\n"),
+            (false, None) => format!("{name}: violates every level, including read-uncommitted\n"),
             (false, Some(strongest)) => {
-                format!("{name}: not {}; at most {strongest}\n", weakest.join(", not "))
+                format!("{name}: violates {}; satisfies at most {strongest}\n", weakest.join(", "))
             }
         };
         let committed = analysis.committed;
@@ -69,7 +69,7 @@ impl ElleReport {
             }
         }
         if !stronger.is_empty() {
-            let _ = writeln!(text, "  so neither {}", stronger.join(", "));
+            let _ = writeln!(text, "  also violates {}", stronger.join(", "));
         }
         text
     }
@@ -77,16 +77,21 @@ impl ElleReport {
     /// As in Elle, `not` lists the weakest violated levels and `also-not` the stronger ones.
     pub(super) fn json(&self) -> serde_json::Value {
         let (not, also_not) = self.analysis.violated_levels();
-        let anomalies = self.analysis.anomalies.iter().map(|it| {
-            let cycle: Vec<u32> = it.cycle.iter().map(|edge| edge.from + 1).collect();
-let edges = it.cycle.iter().map(|edge| json!({ "why": edge.description, "because": edge.reasons }));
+        let anomalies = self.analysis.anomalies.iter().map(|anomaly| {
+            let cycle: Vec<u32> = anomaly.cycle.iter().map(|edge| edge.from + 1).collect();
+            let edges = anomaly.cycle.iter().map(|edge| json!({ "why": edge.description, "because": edge.reasons }));
             json!({
-                "name": it.name, "why": it.description, "cycle": cycle, "edges": edges.collect::<Vec<_>>(),
-                "implies": implied(it.name),
+                "name": anomaly.name,
+                "why": anomaly.description,
+                "cycle": cycle,
+                "edges": edges.collect::<Vec<_>>(),
+                "implies": implied(anomaly.name),
             })
         });
         json!({
-            "file": self.name, "transactions": self.transactions, "committed": self.analysis.committed,
+            "file": self.name,
+            "transactions": self.transactions,
+            "committed": self.analysis.committed,
             "not": not, "also-not": also_not, "anomalies": anomalies.collect::<Vec<_>>(),
             "exhausted": self.analysis.exhausted,
         })

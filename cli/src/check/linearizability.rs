@@ -15,7 +15,7 @@ pub struct LinearizabilityReport {
 }
 
 impl LinearizabilityReport {
-    /// Parses the output of `oracle::judge`.
+    /// Parses the JSON from `oracle::check_history`; the oracle's `history` module lists its keys.
     pub fn parse(file: &str, answer: &str) -> Result<Self, CheckError> {
         let mut json: Value = serde_json::from_str(answer)
             .map_err(|source| CheckError::InvalidVerdict { file: file.into(), source })?;
@@ -49,7 +49,7 @@ impl LinearizabilityReport {
         );
         if let Some(line) = self.json["culprit"]["line"].as_u64() {
             let description = self.json["culprit"]["told"].as_str().unwrap_or_default();
-            let _ = write!(text, "   line {line}: {description} fits no order");
+            let _ = write!(text, "   line {line}: {description} cannot be linearized");
         }
         text.push('\n');
         for operation in self.json["smallest"].as_array().into_iter().flatten().filter(|_| explain)

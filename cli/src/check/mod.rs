@@ -70,7 +70,7 @@ pub struct CheckArgs {
     #[arg(long, default_value_t = shardlab::check::Budget::default().work)]
     budget: u64,
     /// Print a minimal counterexample.
-    #[arg(long)]
+    #[arg(long, alias = "why")]
     why: bool,
 }
 
@@ -121,7 +121,7 @@ mod tests {
         assert_eq!(linearizable(batch), Some(true));
         let half = batch.replace(r#"["get", "y", 1]"#, r#"["get", "y", null]"#);
         assert!(half != batch);
-        assert_eq!(linearizable(&half), Some(false), "half of a batch was seen");
+        assert_eq!(linearizable(&half), Some(false), "a read observed only part of a batch");
         assert!(FORMATS.ends_with(batch) && oracle::kinds().all(|kind| FORMATS.contains(kind)));
     }
 }

@@ -38,6 +38,7 @@ pub fn run_scenario(text: &str) -> Option<DatabaseView> {
     view.filter(|_| session.diagnostics().is_empty())
 }
 
+/// The README's marks (prevented or not, one per anomaly) for one DBMS and isolation level.
 fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
     let (product, _) = LISTING_FILES.iter().find(|(_, actual)| *actual == dbms)?;
     let mut current_product = "";
@@ -58,7 +59,7 @@ fn published_row(table: &str, dbms: &str, level: &str) -> Option<Vec<String>> {
     })
 }
 
-/// A difference from what was published, and its reason if that is known.
+/// A description of a difference from the published results, and its explanation if known.
 type Difference = (String, Option<&'static str>);
 
 fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), IsolationError> {
@@ -74,7 +75,7 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
             let expected = expected.get(column).map(String::as_str);
             compared += usize::from(expected.is_some());
             if expected.is_some() && expected != actual.published {
-                differences.push((format!("{name}: the page quotes another mark"), None));
+                differences.push((format!("{name}: our copy of the published result is out of date"), None));
             }
             line.push(match expected.filter(|expected| *expected != actual.mark.symbol()) {
                 Some(expected) => {
@@ -89,7 +90,7 @@ fn print_matrix(readme: &str, differences: &mut Vec<Difference>) -> Result<(), I
     print!("{}", format_table(&lines));
     println!("  ✓ prevented, — not prevented, some: prevented only in some interleavings");
     println!(
-        "  {} of {compared} cells differ from what was published, which stands in brackets",
+        "  {} of {compared} cells differ from the published results (shown in parentheses)",
         differences.len()
     );
     Ok(())
@@ -108,14 +109,15 @@ pub fn isolation(folder: &Path) -> Result<bool, IsolationError> {
         let listings = listing::read(&fs::read(&file)?, *dbms).map_err(located)?;
         let before = differences.len();
         for listing in &listings {
-            if let Some((line, what)) = listing.first_difference().map_err(located)? {
-                differences.push((format!("{word}.md:{line}: {what}"), listing.reason(&what)));
+            if let Some(mismatch) = listing.first_difference().map_err(located)? {
+                let description = format!("{word}.md:{}: {mismatch}", mismatch.line);
+                differences.push((description, listing.explain(&mismatch)));
             }
         }
         println!("{word}.md: {} of {} listings differ", differences.len() - before, listings.len());
     }
     for (what, why) in &differences {
-        println!("{what}\n  {}", why.unwrap_or("NO REASON IS KNOWN"));
+        println!("{what}\n  {}", why.unwrap_or("UNEXPLAINED"));
     }
     Ok(differences.iter().all(|(_, why)| why.is_some()))
 }

@@ -18,6 +18,34 @@ pub enum ListingError {
     InvalidScenario(String),
 }
 
+/// A step that behaves differently in our model than in the listing.
+#[derive(Debug, thiserror::Error)]
+#[error("`{step}`: {kind}")]
+pub(super) struct Mismatch {
+    pub(super) line: usize,
+    /// The step in scenario syntax, such as `t1: commit`.
+    step: String,
+    kind: MismatchKind,
+}
+
+#[derive(Debug, thiserror::Error)]
+enum MismatchKind {
+    #[error("was never executed")]
+    NotExecuted,
+    #[error("failed unexpectedly")]
+    UnexpectedFailure,
+    #[error("was expected to fail")]
+    MissingFailure,
+    #[error("blocked unexpectedly")]
+    UnexpectedWait,
+    #[error("was expected to block")]
+    MissingWait,
+    #[error("expected rows {expected:?}, found {actual:?}")]
+    Rows { expected: Vec<String>, actual: Vec<String> },
+    #[error("expected {expected} affected rows, found {actual}")]
+    AffectedRows { expected: usize, actual: usize },
+}
+
 /// A step and its published outcome.
 #[derive(Debug, Default)]
 struct ListingStep {
@@ -81,7 +109,8 @@ fn translate_sql(sql: &str) -> Result<String, ListingError> {
     }
 }
 
-/// The session, the statements and the remark of a line: `sql -- t1 remark`, or `tell 0 "sql" # remark` in a script.
+/// Splits a line into session, SQL and comment. Hermitage writes `sql -- t1 comment`, or
+/// `tell 0 "sql" # comment` in its FoundationDB shell script.
 fn split_line(line: &str) -> Option<(String, &str, &str)> {
     if let Some(rest) = line.strip_prefix("    tell ") {
         let (number, rest) = rest.split_once(" \"")?;
@@ -101,7 +130,7 @@ fn is_session(word: &str) -> bool {
     matches!(word.as_bytes(), [b't', b'1'..=b'9'])
 }
 
-/// The listings of a product's file.
+/// Parses all listings in the Markdown file of one DBMS.
 pub(super) fn read(text: &str, dbms: DatabaseProduct) -> Result<Vec<Listing>, ListingError> {
     let fresh =
         || Listing { level: dbms.default_level(), lines: Vec::new(), in_transaction: Vec::new() };
@@ -115,7 +144,7 @@ pub(super) fn read(text: &str, dbms: DatabaseProduct) -> Result<Vec<Listing>, Li
         for sql in sql.split(';').map(str::trim).filter(|sql| !sql.is_empty()) {
             listing.add(dbms, number, &session, sql)?;
         }
-        listing.parse_remark(&session, remark);
+        listing.parse_comment(&session, remark);
         if autocommit && !listing.in_transaction.contains(&session) {
             listing.add(dbms, number, &session, "commit")?;
         }
@@ -157,9 +186,10 @@ impl Listing {
         Ok(())
     }
 
-    /// Reads a remark. Each claim is about the last statement of the session that was named last.
-    fn parse_remark(&mut self, session: &str, parse_remark: &str) {
-        let (words, mut about): (Vec<&str>, _) = (words(parse_remark).collect(), session);
+    /// Extracts expected outcomes from a comment such as `T2, BLOCKS`. Each applies to the latest
+    /// statement of the most recently mentioned session.
+    fn parse_comment(&mut self, session: &str, comment: &str) {
+        let (words, mut about): (Vec<&str>, _) = (words(comment).collect(), session);
         for at in 0..words.len() {
             about = if is_session(words[at]) { words[at] } else { about };
             let Some(line) = self.lines.iter_mut().rfind(|line| line.session == about) else {
@@ -181,8 +211,8 @@ impl Listing {
         }
     }
 
-    /// The line number and description of the first mismatch.
-    pub(super) fn first_difference(&self) -> Result<Option<(usize, String)>, ListingError> {
+    /// Replays the listing and returns the first step that differs from its published outcome.
+    pub(super) fn first_difference(&self) -> Result<Option<Mismatch>, ListingError> {
         let steps: Vec<String> =
             self.lines.iter().map(|it| format!("{}: {}", it.session, it.step)).collect();
         let text = scenario(self.level, "k1 = 10, k2 = 20", &steps.join("\n"));
@@ -191,16 +221,16 @@ impl Listing {
             let Some(at) =
                 view.steps.iter().position(|it| *view.sessions[it.session] == line.session)
             else {
-                return Ok(Some((line.number, format!("{step} never runs here"))));
+                return Ok(Some(Mismatch { line: line.number, step, kind: MismatchKind::NotExecuted }));
             };
             let actual = view.steps.remove(at);
             let fails = matches!(&actual.result, StepResult::Failed(why) if *why != StepError::NoTransaction);
-            let only = |here: bool| if here { "only here" } else { "only there" };
-            let what = match (&actual.result, &line.rows) {
-                _ if fails != line.fails => format!("fails {}", only(fails)),
-                _ if actual.blocked_by.is_empty() == line.waits => {
-                    format!("waits {}", only(!line.waits))
-                }
+            let waits = !actual.blocked_by.is_empty();
+            let kind = match (&actual.result, &line.rows) {
+                _ if fails && !line.fails => MismatchKind::UnexpectedFailure,
+                _ if !fails && line.fails => MismatchKind::MissingFailure,
+                _ if waits && !line.waits => MismatchKind::UnexpectedWait,
+                _ if !waits && line.waits => MismatchKind::MissingWait,
                 (StepResult::Rows(rows), Some(expected)) => {
                     let rows: Vec<String> =
                         rows.iter().map(|it| format!("{} = {}", it.name, it.value)).collect();
@@ -209,44 +239,46 @@ impl Listing {
                     {
                         continue;
                     }
-                    format!("shows [{}] here, [{}] there", rows.join(", "), expected.join(", "))
+                    MismatchKind::Rows { expected: expected.clone(), actual: rows }
                 }
                 (StepResult::Changed(count), Some(expected))
                     if *count as usize != expected.len() =>
                 {
-                    format!("changes {count} rows here, {} there", expected.len())
+                    MismatchKind::AffectedRows { expected: expected.len(), actual: *count as usize }
                 }
                 _ => continue,
             };
-            return Ok(Some((line.number, format!("{step} {what}"))));
+            return Ok(Some(Mismatch { line: line.number, step, kind }));
         }
         Ok(None)
     }
 
     /// The explanation of a known difference.
-    pub(super) fn reason(&self, what: &str) -> Option<&'static str> {
-        match (self.level, what) {
-            (IsolationLevel::OracleSerializable, "t2: insert k4 = 42 fails only there") => {
-                Some("the file says that this happened once and could not be reproduced")
+    pub(super) fn explain(&self, mismatch: &Mismatch) -> Option<&'static str> {
+        use MismatchKind::{MissingFailure, Rows, UnexpectedFailure};
+        match (self.level, mismatch.step.as_str(), &mismatch.kind) {
+            (IsolationLevel::OracleSerializable, "t2: insert k4 = 42", MissingFailure) => {
+                Some("Hermitage notes that this failure occurred once and was not reproducible")
             }
-            (
-                IsolationLevel::SqlServerSerializable,
-                "t3: read all shows [k1 = 10, k2 = 25] here, [k1 = 10, k2 = 20] there",
-            ) => Some(
-                "probably a slip in the file: by its own remarks t3 waits until t2 has committed 25",
+            (IsolationLevel::SqlServerSerializable, "t3: read all", Rows { expected, actual })
+                if *expected == ["k1 = 10", "k2 = 20"] && *actual == ["k1 = 10", "k2 = 25"] =>
+            {
+                Some("probably a typo in the listing, where t3 blocks until t2 commits k2 = 25")
+            }
+            (IsolationLevel::Optimistic, "t2: commit", UnexpectedFailure) => Some(
+                "the listing gives no outcome for this commit; each transaction overwrites a row \
+                 that the other read, so only one can commit serializably",
             ),
-            (IsolationLevel::Optimistic, "t2: commit fails only here") => Some(
-                "the script has no remark on this commit; each has read what the other wrote over, so only one can commit serializably",
-            ),
-            (
+            (IsolationLevel::YugabyteSerializable, "t2: write k2 = 21", MissingFailure)
+            | (
                 IsolationLevel::YugabyteSerializable,
-                "t2: write k2 = 21 fails only there"
-                | "t1: insert k3 = 30 fails only here"
-                | "t2: write k2 = k2 + 5 fails only here",
+                "t1: insert k3 = 30" | "t2: write k2 = k2 + 5",
+                UnexpectedFailure,
             ) => Some(
-                "YugabyteDB chooses the victim by priorities, which the file sets; here the one that asks second fails",
+                "YugabyteDB picks the victim by transaction priority, which the listing sets; \
+                 our model aborts the later requester",
             ),
-            (IsolationLevel::OracleSerializable, "t1: write k1 = 0 fails only there") => {
+            (IsolationLevel::OracleSerializable, "t1: write k1 = 0", MissingFailure) => {
                 known_difference(self.level, "G2")
             }
             _ => None,
@@ -269,7 +301,7 @@ mod tests {
             read(text, DatabaseProduct::Postgres).unwrap()[0]
                 .first_difference()
                 .unwrap()
-                .map(|it| it.0)
+                .map(|mismatch| mismatch.line)
         };
         assert_eq!(line(LISTING), None);
         for (right, wrong, at) in [

@@ -7,9 +7,9 @@ pub mod spec;
 use std::path::{Path, PathBuf};
 
 use shardlab::sql::parse::parse;
-use shardlab::sql::{Cluster, Dialect, Progress, Reply, Settings, SqlError};
+use shardlab::sql::{Cluster, Dialect, Progress, Reply, Settings, SqlError, SqlState};
 
-use self::spec::{IsolationSpec, Permutation, StepOutcome};
+use self::spec::{ErrorClass, IsolationSpec, Permutation, StepOutcome};
 use crate::fs;
 
 /// Isolation tests could not be run.
@@ -28,7 +28,7 @@ pub enum IsolationError {
 /// The reason for skipping a permutation.
 #[derive(Debug, thiserror::Error)]
 enum Unsupported {
-    #[error("{}", .0.message)]
+    #[error("{0}")]
     Sql(SqlError),
     #[error("unknown step `{0}`")]
     Step(String),
@@ -41,7 +41,7 @@ pub struct IsolationArgs {
     #[arg(long, value_delimiter = ',', default_value = "1,3")]
     pub shards: Vec<usize>,
     /// Maximum number of differences to print per specification.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, alias = "show", default_value_t = 1)]
     pub show: usize,
     /// A Hermitage checkout, or PostgreSQL `.spec` files or directories of them. Expected output is
     /// read from `../expected`, relative to each file.
@@ -103,7 +103,7 @@ pub fn isolation(args: &IsolationArgs) -> Result<bool, IsolationError> {
     }
     if all > 0 {
         println!(
-            "{matched} of {} orders as in PostgreSQL, {skipped} more not known here",
+            "{matched} of {} permutations match PostgreSQL, {skipped} skipped as unsupported",
             all - skipped
         );
     }
@@ -124,18 +124,19 @@ fn summary_line(name: &str, shards: usize, permutations: usize, results: &SpecRe
     let mut line = format!("{name}: {shards} shards: ");
     match (results.matched * 100).checked_div(tried) {
         Some(rate) => {
-            line += &format!("{} of {tried} orders as in PostgreSQL ({rate} %)", results.matched);
+            line += &format!("{} of {tried} permutations match PostgreSQL ({rate} %)", results.matched);
         }
-        None => line += "nothing tried",
+        None => line += "no permutations run",
     }
     if results.other_abort + results.extra_abort > 0 {
         let (other_abort, extra_abort) = (results.other_abort, results.extra_abort);
         line += &format!(
-            "; {other_abort} with another refusal, {extra_abort} with one more, all serializable"
+            "; {other_abort} with a different abort, {extra_abort} with an extra abort, all \
+             serializable"
         );
     }
     for (why, count) in &results.unsupported {
-        line += &format!("; {count} not known here: {why}");
+        line += &format!("; {count} skipped: {why}");
     }
     line
 }
@@ -166,14 +167,16 @@ pub fn run_spec(spec: &IsolationSpec, permutations: &[Permutation], shards: usiz
 }
 
 fn is_serialization_failure(outcome: &StepOutcome) -> bool {
-    matches!(outcome, StepOutcome::Refused(why) if ["dependencies", "changed"].contains(&why.as_str()))
+    matches!(outcome, StepOutcome::Refused(ErrorClass::ReadWriteDependencies | ErrorClass::ConcurrentUpdate))
 }
 
 struct PermutationRunner {
     cluster: Cluster,
     /// Per session: the current step's name and its remaining statements.
     pending: Vec<(String, Vec<String>)>,
+    /// Step names and their outcomes, in the order observed.
     events: Vec<(String, StepOutcome)>,
+    /// Names of the steps started so far.
     started: Vec<String>,
 }
 
@@ -220,8 +223,13 @@ fn permutations(of: &[usize]) -> Vec<Vec<usize>> {
 }
 
 /// Expected transaction errors. Any other error indicates unsupported SQL.
-const TXN_ERRORS: [&str; 6] =
-    ["changed", "dependencies", "deadlock", "exists", "locked", "aborted"];
+const TXN_ERRORS: [SqlState; 5] = [
+    SqlState::SerializationFailure,
+    SqlState::DeadlockDetected,
+    SqlState::UniqueViolation,
+    SqlState::LockNotAvailable,
+    SqlState::InFailedSqlTransaction,
+];
 
 fn classify_reply(reply: Result<Reply, SqlError>) -> Result<StepOutcome, Unsupported> {
     match reply {
@@ -236,8 +244,9 @@ fn classify_reply(reply: Result<Reply, SqlError>) -> Result<StepOutcome, Unsuppo
             ))
         }
         Err(problem) => {
+            // PostgreSQL's expected output has no SQLSTATEs, so errors are compared by its wording.
             let reason = spec::error_class(&problem.message);
-            let is_known = TXN_ERRORS.contains(&reason.as_str());
+            let is_known = TXN_ERRORS.contains(&problem.state);
             if is_known { Ok(StepOutcome::Refused(reason)) } else { Err(Unsupported::Sql(problem)) }
         }
     }
@@ -282,7 +291,7 @@ impl PermutationRunner {
             let found = found.filter_map(|(at, session)| Some((at, step(session)?))).next();
             let (at, sql) = found.ok_or_else(|| Unsupported::Step(name.clone()))?;
             if self.cluster.is_blocked(at as u32 + 1) {
-                return Ok(Some(format!("{name} cannot begin, as its session still waits")));
+                return Ok(Some(format!("cannot start {name}: its session is blocked")));
             }
             self.started.push(name.clone());
             self.pending[at] = (name.clone(), statements(&sql)?);
@@ -375,7 +384,7 @@ impl PermutationRunner {
             let (actual, expected) = (self.events.get(at), permutation.events.get(at));
             let (actual, expected) =
                 (actual.map(|it| normalize(spec, it)), expected.map(|it| normalize(spec, it)));
-            (actual != expected).then(|| format!("{actual:?}, not {expected:?}"))
+            (actual != expected).then(|| format!("expected {expected:?}, found {actual:?}"))
         })
     }
 }

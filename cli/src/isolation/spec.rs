@@ -29,6 +29,7 @@ pub struct SpecSession {
 pub struct Permutation {
     /// The names of the steps.
     pub steps: Vec<String>,
+    /// Step names and outcomes in output order. A step that blocks appears again on completion.
     pub events: Vec<(String, StepOutcome)>,
 }
 
@@ -39,8 +40,21 @@ pub enum StepOutcome {
     Rows(Vec<Vec<String>>),
     /// Succeeded without a result set.
     Done,
-    /// Failed; holds the `error_class`.
-    Refused(String),
+    /// The step raised an error.
+    Refused(ErrorClass),
+}
+
+/// The kind of an error, without details such as table names.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum ErrorClass {
+    ConcurrentUpdate,
+    ReadWriteDependencies,
+    Deadlock,
+    DuplicateKey,
+    LockNotAvailable,
+    TransactionAborted,
+    /// Any other error, with its message.
+    Other(String),
 }
 
 pub fn parse_spec(text: &str) -> Result<IsolationSpec, SpecError> {
@@ -95,27 +109,26 @@ fn word(text: &str) -> (&str, &str) {
     text.split_at(end.unwrap_or(text.len()))
 }
 
-/// SQL in braces.
+/// Parses `{ sql }` and returns the SQL and the remaining input.
 fn block(text: &str) -> Result<(String, &str), SpecError> {
     let inside = skip_trivia(text).strip_prefix('{').ok_or(SpecError::MissingBrace('{'))?;
     let (sql, rest) = inside.split_once('}').ok_or(SpecError::MissingBrace('}'))?;
     Ok((sql.trim().to_owned(), rest))
 }
 
-/// Maps an error message to a class that is comparable across engines.
+/// Classifies an error by PostgreSQL's wording, because `.out` files contain no SQLSTATEs.
 #[must_use]
-pub fn error_class(message: &str) -> String {
+pub fn error_class(message: &str) -> ErrorClass {
     let known = [
-        ("due to concurrent", "changed"),
-        ("due to read/write", "dependencies"),
-        ("deadlock", "deadlock"),
-        ("duplicate key", "exists"),
-        ("already", "exists"),
-        ("could not obtain lock", "locked"),
-        ("transaction is aborted", "aborted"),
+        ("due to concurrent", ErrorClass::ConcurrentUpdate),
+        ("due to read/write", ErrorClass::ReadWriteDependencies),
+        ("deadlock", ErrorClass::Deadlock),
+        ("duplicate key", ErrorClass::DuplicateKey),
+        ("could not obtain lock", ErrorClass::LockNotAvailable),
+        ("transaction is aborted", ErrorClass::TransactionAborted),
     ];
-    let word = known.iter().find(|(part, _)| message.contains(part));
-    word.map_or_else(|| message.to_owned(), |(_, word)| (*word).to_owned())
+    let entry = known.into_iter().find(|(fragment, _)| message.contains(fragment));
+    entry.map_or_else(|| ErrorClass::Other(message.to_owned()), |(_, class)| class)
 }
 
 /// Parses an expected-output file.
@@ -173,13 +186,13 @@ fn normalize_cell(cell: &str) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::{StepOutcome, parse_expected, parse_spec};
+    use super::{ErrorClass, StepOutcome, parse_expected, parse_spec};
 
     #[test]
     fn parses_spec_and_expected_output() {
         let text = "# one\nsetup { CREATE TABLE t (a int); }\nteardown\n{ DROP TABLE t; }\nsession \"s1\"\nsetup {BEGIN;}\n\
             step r { SELECT *\n FROM t; }\nstep u { UPDATE t SET a = 1; }\nsession s2\nstep \"w\" { SELECT 1; }\npermutation r w";
-        let spec = parse_spec(text).expect("it is one");
+        let spec = parse_spec(text).expect("the spec is valid");
         assert_eq!(spec.setup, ["CREATE TABLE t (a int);"]);
         assert_eq!(spec.sessions.len(), 2);
         let out = "Parsed test spec with 2 sessions\n\nstarting permutation: r u w\nstep r: SELECT *\n FROM t;\na|b\n-+-\n1| x\n(1 row)\n\n\
@@ -191,7 +204,7 @@ mod tests {
             [
                 of("r", StepOutcome::Rows(vec![vec!["1".into(), "x".into()]])),
                 of("u", StepOutcome::Waits),
-                of("w", StepOutcome::Refused("deadlock".into())),
+                of("w", StepOutcome::Refused(ErrorClass::Deadlock)),
                 of("u", StepOutcome::Done),
             ]
         );

@@ -36,11 +36,11 @@ struct Slot<M: Machine> {
     timers: BTreeMap<M::Timer, Instant>,
 }
 
-/// The machines of this process.
+/// The state machines hosted by this process.
 pub(super) struct Host<S: Service> {
     slots: BTreeMap<NodeId, Slot<Process<S>>>,
     seed: u64,
-    /// Messages between machines of this process.
+    /// Messages between machines of this process, as (sender, recipient, message).
     local_queue: Vec<(NodeId, NodeId, Message<S>)>,
     outbox: Vec<HostOutput<S>>,
     requests: u32,

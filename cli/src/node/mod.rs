@@ -50,7 +50,7 @@ pub struct NodeArgs {
     #[arg(long, default_value = "index")]
     reads: String,
     /// Log size in bytes that triggers a snapshot.
-    #[arg(long, default_value_t = 20_000)]
+    #[arg(long, alias = "snapshot", default_value_t = 20_000)]
     snapshot: u64,
     /// Run a sharded store with this many shards instead of one Raft group. Reads go through the
     /// log, and transactions are not supported.
@@ -60,7 +60,7 @@ pub struct NodeArgs {
     #[arg(long, requires = "shards", default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=100))]
     groups: u32,
     /// Migration strategy: stop-copy, catch-up, on-demand, dual-write or atomic-slot.
-    #[arg(long, requires = "shards", default_value = "catch-up")]
+    #[arg(long, alias = "way", requires = "shards", default_value = "catch-up")]
     way: String,
 }
 
@@ -165,7 +165,7 @@ impl<S: Service> MaelstromNode<S> {
 
     fn handle_line(&mut self, line: &str) {
         let Ok(message) = serde_json::from_str::<Json>(line) else {
-            eprintln!("not a message: {line}");
+            eprintln!("expected a JSON message, found `{line}`");
             return;
         };
         let from = message["src"].as_str().unwrap_or_default().to_owned();
@@ -173,9 +173,10 @@ impl<S: Service> MaelstromNode<S> {
         let msg_id = body["msg_id"].clone();
         match body["type"].as_str().unwrap_or_default() {
             "init" => self.init(&from, body),
-            "inside" => {
+            // A message between state machines; see `wire`.
+            "internal" => {
                 let node = |json: &Json| json.as_u64().map(|node| NodeId(node as u32));
-                let inside = (node(&body["from"]), node(&body["to"]), wire::decode(&body["what"]));
+                let inside = (node(&body["from"]), node(&body["to"]), wire::decode(&body["payload"]));
                 if let (Some(from), Some(to), Some(payload)) = inside {
                     self.host.deliver(from, to, payload);
                 }
@@ -230,7 +231,7 @@ impl<S: Service> MaelstromNode<S> {
     fn submit(&mut self, ops: Vec<Op>, pending: PendingRequest) {
         let Some(request) = S::request(ops).filter(|_| S::SUPPORTS_TXNS || pending.txn.is_none())
         else {
-            let text = "a sharded store has no transactions";
+            let text = "transactions are not supported with --shards";
             return self.error(&pending.client, &pending.msg_id, NOT_SUPPORTED, text);
         };
         let node = self.client(&pending.client);
@@ -268,7 +269,7 @@ impl<S: Service> MaelstromNode<S> {
             _ => value.is_some() && expected.is_some(),
         };
         let Some(key) = body.get("key").filter(|_| is_complete) else {
-            self.error(from, msg_id, MALFORMED, "a key or a value is missing");
+            self.error(from, msg_id, MALFORMED, "missing key or value");
             return;
         };
         let cas = verb == OpKind::Cas;
@@ -311,7 +312,7 @@ impl<S: Service> MaelstromNode<S> {
                     let Some(dest) = self.nodes.get(node_index as usize) else { continue };
                     let payload = wire::encode(&message);
                     let body =
-                        json!({ "type": "inside", "from": from.0, "to": to.0, "what": payload });
+                        json!({ "type": "internal", "from": from.0, "to": to.0, "payload": payload });
                     self.outbox.push(json!({ "src": self.name, "dest": dest, "body": body }));
                 }
                 HostOutput::Reply { id, reply: Reply::Completed(outcome), op_outcomes } => {
@@ -359,14 +360,14 @@ impl<S: Service> MaelstromNode<S> {
                 self.error(&client, &msg_id, KEY_DOES_NOT_EXIST, "the key does not exist");
             }
             Outcome::CasMismatch(_) => {
-                self.error(&client, &msg_id, PRECONDITION_FAILED, "the key holds something else");
+                self.error(&client, &msg_id, PRECONDITION_FAILED, "the current value does not match `from`");
             }
             Outcome::Refused | Outcome::RolledBack => {
-                self.error(&client, &msg_id, UNAVAILABLE, "refused");
+                self.error(&client, &msg_id, UNAVAILABLE, "request rejected");
             }
             // The operation may have taken effect.
             Outcome::Unknown | Outcome::Rows(_) => {
-                self.error(&client, &msg_id, TIMEOUT, "no answer in time");
+                self.error(&client, &msg_id, TIMEOUT, "request timed out");
             }
         }
     }

@@ -100,7 +100,7 @@ impl Service for Replicated {
     }
 }
 
-/// Each process is a machine with replicas of several groups; the first three are controllers, too.
+/// Each process hosts replicas of several Raft groups; the first three also host a controller.
 pub(super) struct Sharded(pub(super) Spec);
 
 impl Sharded {

@@ -1,6 +1,8 @@
-//! Maelstrom's `txn-list-append` and `txn-rw-register`: all operations of a transaction are one entry of the log.
+//! Maelstrom's `txn-list-append` and `txn-rw-register` workloads. Each transaction is replicated
+//! as one log entry.
 //!
-//! A register holds its value as JSON. A list holds its elements, each followed by a comma, so that the store's append is enough.
+//! A register is stored as JSON text. A list is stored as comma-terminated elements, so a list
+//! append maps to the store's string append.
 
 use serde_json::Value as Json;
 use shardlab::client::{Op, OpKind, Outcome};

@@ -26,7 +26,8 @@ pub(super) fn decode<M: DeserializeOwned>(json: &Json) -> Option<M> {
 /// Far more than any real message needs, and far less than a thread has.
 const MAX_STACK_BYTES: usize = 256 * 1024;
 
-/// Input that fails before the decoder overflows the stack. Controller commands are recursive, and postcard has no depth limit.
+/// Input that fails before the decoder overflows the stack. Controller commands are recursive, and
+/// postcard has no depth limit.
 struct StackLimited<'de> {
     bytes: Slice<'de>,
     stack_base: usize,
@@ -77,7 +78,7 @@ mod tests {
 
     fn assert_round_trip<M: Serialize + DeserializeOwned + Hash + std::fmt::Debug>(message: &M) {
         let json = encode(message);
-        let decoded: M = decode(&json).unwrap_or_else(|| panic!("{message:?} is not read"));
+        let decoded: M = decode(&json).unwrap_or_else(|| panic!("cannot decode {message:?}"));
         assert_eq!(
             (StableHasher::of(&decoded), encode(&decoded)),
             (StableHasher::of(message), json),
@@ -85,7 +86,7 @@ mod tests {
         );
     }
 
-    /// Truncated and padded encodings are rejected; a huge length or number at any offset does not panic the decoder.
+    /// Truncated and padded encodings are rejected, and a huge varint at any offset does not panic.
     fn survives_damage<M: Serialize + DeserializeOwned>(message: &M) {
         let bytes = postcard::to_allocvec(message).expect("a message serializes");
         let huge = postcard::to_allocvec(&u64::MAX).expect("a number serializes");
@@ -138,12 +139,12 @@ mod tests {
             (
                 "shards 4 machines, 2 groups, 4 shards, moves dual-write, verify",
                 moves,
-                &["snapshot", "shard", "shard taken"],
+                &["snapshot", "chunk", "migration complete"],
             ),
             (
                 "shards 4 machines, 2 groups, 2 regions, moves on-demand",
                 moves,
-                &["load", "configuration"],
+                &["load report", "configuration"],
             ),
         ] {
             let kinds = kinds(store, commands);
@@ -166,7 +167,7 @@ mod tests {
     #[test]
     fn malformed_input_is_rejected() {
         for text in ["{}", "[]", "null", r#""""#, r#""AA==""#, r#""?""#] {
-            let json = serde_json::from_str(text).expect("it is JSON");
+            let json = serde_json::from_str(text).expect("valid JSON");
             assert!(decode::<shardlab::labs::shards::Message>(&json).is_none(), "{text}");
         }
     }

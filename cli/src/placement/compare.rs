@@ -79,7 +79,7 @@ pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
         }
         if count > MAX_FILE_KEYS {
             eprintln!(
-                "{name} has more than {MAX_FILE_KEYS} keys; the first {MAX_FILE_KEYS} are placed"
+                "{name} has more than {MAX_FILE_KEYS} keys; ignoring the rest"
             );
         }
         files.insert("keys".into(), bytes.into());
@@ -112,6 +112,7 @@ pub fn place(args: &PlaceArgs) -> Result<bool, PlaceError> {
 
 struct StrategyReport {
     strategy: String,
+    /// The key distribution before and after applying `--add` and `--remove`.
     before: AnalysisView,
     after: AnalysisView,
     row: ComparisonRow,
@@ -146,9 +147,8 @@ fn analyze(
         .iter()
         .map(|it| {
             let span = (it.start as usize, it.end as usize);
-            let suggestion = it.suggestion.as_deref();
             let (file, message) = ("<options>", it.message.as_str());
-            SourceDiagnostic { file, text: &text, span, severity: "error", message, suggestion }
+            SourceDiagnostic { file, text: &text, span, severity: "error", message }
                 .render()
         })
         .collect();
@@ -181,6 +181,7 @@ impl StrategyReport {
         let holdings = |view: &AnalysisView| -> BTreeMap<String, Value> {
             let nodes = view.nodes.iter().map(|node| {
                 let share = f64::from(node.share) / 1e6;
+                // `arc` is the node's fraction of the hash space.
                 (node.name.clone(), json!({ "keys": node.keys, "arc": share }))
             });
             nodes.collect()
@@ -194,6 +195,7 @@ impl StrategyReport {
             "after": holdings(&self.after),
             "moved": self.moved_fraction(),
             "expected": self.after.total_expected as f64 / 1e6,
+            // The maximum-to-mean ratio and the coefficient of variation of the load.
             "balance": cell(0),
             "spread": cell(1),
             "moved_if_one_joins": cell(2),
@@ -211,10 +213,10 @@ fn render_table(reports: &[StrategyReport]) -> String {
         "keys",
         "moved",
         "expected",
-        "balance",
-        "spread",
-        "if one joins",
-        "if one leaves",
+        "max/mean",
+        "load CV",
+        "moved on join",
+        "moved on leave",
         "fan-out",
         "memory",
         "lookup",

@@ -2,15 +2,15 @@
 //!
 //! ```text
 //! group  g1
-//! group  g2 200        # it can bear twice as much as others, which have 100
-//! shards g1*6 g2*4 -*2 # the owners of all shards, in order; those of - have none
+//! group  g2 200        # twice the default capacity of 100
+//! shards g1*6 g2*4 -*2 # shard owners in order; `-` means unassigned
 //! ```
 //!
-//! Groups may stand in zones, and a shard may be described by itself, with a group for each of its replicas:
+//! A group may belong to a zone. A `shard` line describes one shard, with one owner per replica:
 //!
 //! ```text
 //! group g3 100 zone west
-//! shard g1 g2 - cost 5 not g3   # others cost 1
+//! shard g1 g2 - cost 5 not g3   # the default cost is 1; never place on g3
 //! ```
 
 use std::fmt::Write;
@@ -30,7 +30,7 @@ pub enum RebalanceError {
     File(#[from] fs::FileError),
     #[error("line {line}")]
     Syntax { line: usize, source: SyntaxError },
-    #[error("expected at most {DIFFERENT_MAX} replicas when `shard` lines are used, found {0}")]
+    #[error("expected at most {MAX_COST_BASED_REPLICAS} replicas when `shard` lines are used, found {0}")]
     TooManyReplicas(usize),
 }
 
@@ -51,7 +51,7 @@ pub enum SyntaxError {
     UnknownGroup(String),
     #[error("expected `OWNER*COUNT`, found `{0}`; write `-*{0}` for unassigned shards")]
     MissingOwner(String),
-    #[error("more than {SHARDS_MAX} shards")]
+    #[error("more than {MAX_SHARDS} shards")]
     TooManyShards,
 }
 
@@ -81,9 +81,9 @@ struct ClusterDescription {
     removed_groups: Vec<String>,
 }
 
-/// Input size limit. The lower `DIFFERENT_MAX` applies to the cost-based balancer.
-const SHARDS_MAX: usize = 1_000_000;
-const DIFFERENT_MAX: usize = 10_000;
+/// Input size limits. The cost-based balancer is slower, so its limit is lower.
+const MAX_SHARDS: usize = 1_000_000;
+const MAX_COST_BASED_REPLICAS: usize = 10_000;
 
 impl ClusterDescription {
     fn parse(text: &str) -> Result<Self, RebalanceError> {
@@ -105,7 +105,7 @@ impl ClusterDescription {
                 read.map_err(|source| RebalanceError::Syntax { line: number, source })?;
             }
         }
-        if cluster.heterogeneous && cluster.replicas.len() > DIFFERENT_MAX {
+        if cluster.heterogeneous && cluster.replicas.len() > MAX_COST_BASED_REPLICAS {
             return Err(RebalanceError::TooManyReplicas(cluster.replicas.len()));
         }
         Ok(cluster)
@@ -136,7 +136,7 @@ impl ClusterDescription {
             return Err(SyntaxError::MissingOwner(word.into()));
         }
         let count: usize = parse_number(count)?;
-        if self.replicas.len().saturating_add(count) > SHARDS_MAX {
+        if self.replicas.len().saturating_add(count) > MAX_SHARDS {
             return Err(SyntaxError::TooManyShards);
         }
         for _ in 0..count {
@@ -207,7 +207,7 @@ impl ClusterDescription {
     }
 
     fn name(&self, owner: Option<usize>) -> &str {
-        let Some(owner) = owner else { return "nobody" };
+        let Some(owner) = owner else { return "unassigned" };
         match self.groups.get(owner) {
             Some((name, _)) => name,
             None => &self.removed_groups[owner - self.groups.len()],
@@ -224,7 +224,7 @@ pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
     let mut moves = 0;
     for (replica, to) in all().filter(|(it, to)| it.host != **to || to.is_none()) {
         let (from, name) = (cluster.name(replica.host), cluster.name(*to));
-        let why = if to.is_none() { ", as no group may have it" } else { "" };
+        let why = if to.is_none() { " (no eligible group)" } else { "" };
         let _ = writeln!(output, "s{}: {from} -> {name}{why}", replica.shard);
         moves += usize::from(to.is_some());
     }
@@ -242,7 +242,7 @@ pub fn render_plan(text: &str) -> Result<String, RebalanceError> {
         );
     }
     for name in &cluster.removed_groups {
-        let _ = writeln!(output, "{name} has no group line, so it leaves.");
+        let _ = writeln!(output, "{name} is not declared as a group and will be drained.");
     }
     Ok(output)
 }
@@ -261,7 +261,7 @@ mod tests {
     #[test]
     fn moves_only_to_new_group() {
         let output =
-            render_plan("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("it reads");
+            render_plan("group a\ngroup b\ngroup c # new\nshards a*5 b*4").expect("valid description");
         assert_eq!(output.lines().filter(|line| line.ends_with("-> c")).count(), 3);
         assert!(output.contains("3 of 9 shards move."), "{output}");
         assert!(output.contains("c (capacity 100 %): 0 before, 3 after"), "{output}");
@@ -276,7 +276,7 @@ mod tests {
         assert!(output("shard a b").starts_with("s0: a -> c\n1 of 2 replicas move."));
         assert!(output("shard a b not c").starts_with("0 of 2"));
         assert!(
-            output("shard a not a b c").starts_with("s0: a -> nobody, as no group may have it")
+            output("shard a not a b c").starts_with("s0: a -> unassigned (no eligible group)")
         );
         let twice = "group a\ngroup b\ngroup c\nshard a cost 2\nshard b a cost 3\nshard b a cost 2";
         assert!(render_plan(twice).is_ok_and(|output| output.contains("1 of 5 replicas move")));
@@ -287,16 +287,16 @@ mod tests {
 
     #[test]
     fn reports_removed_groups_and_unassigned_shards() {
-        let output = render_plan("group a\nshards a old -").expect("it reads");
-        assert!(output.contains("s1: old -> a\ns2: nobody -> a"), "{output}");
-        assert!(output.ends_with("old has no group line, so it leaves.\n"), "{output}");
+        let output = render_plan("group a\nshards a old -").expect("valid description");
+        assert!(output.contains("s1: old -> a\ns2: unassigned -> a"), "{output}");
+        assert!(output.ends_with("old is not declared as a group and will be drained.\n"), "{output}");
         assert!(
-            describe(&render_plan("group a\nshards 10").expect_err("nobody is named"))
+            describe(&render_plan("group a\nshards 10").expect_err("missing owner"))
                 .contains("-*10")
         );
-        assert!(describe(&render_plan("shart a").expect_err("it is wrong")).contains("line 1"));
+        assert!(describe(&render_plan("shart a").expect_err("unknown keyword")).contains("line 1"));
         assert!(
-            describe(&render_plan("shards a*9999999").expect_err("too many")).contains("more than")
+            describe(&render_plan("shards a*9999999").expect_err("too many shards")).contains("more than")
         );
     }
 }

@@ -1,4 +1,4 @@
-//! `shardlab key`: recommends a shard key for a table.
+//! `shardlab shard-key`: recommends a shard key for a table.
 
 use std::io::Read;
 use std::path::PathBuf;
@@ -24,7 +24,7 @@ pub enum ShardKeyError {
 
 const CHUNK_BYTES: usize = 1 << 20;
 
-/// Arguments of `shardlab key`.
+/// Arguments of `shardlab shard-key`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct KeyArgs {
     /// CSV file with a header row, or `-` for standard input.
@@ -33,7 +33,7 @@ pub struct KeyArgs {
     #[arg(long, default_value_t = 8, value_parser = clap::value_parser!(u32).range(1..=i64::from(shard_key::MAX_NODES)))]
     nodes: u32,
     /// Number of nodes after resharding; one more by default.
-    #[arg(long)]
+    #[arg(long, alias = "then")]
     then: Option<u32>,
     /// Query mix, such as `"tenant 70%, tenant + order 20%, created range 10%"`.
     #[arg(long)]
@@ -87,17 +87,33 @@ pub fn key(args: &KeyArgs) -> Result<bool, ShardKeyError> {
         let candidate = |at: &usize| {
             let it = &candidates[*at];
             json!({
-                "key": named(*at), "distinct": it.distinct, "top": it.top.0, "top_share": it.top.1,
-                "balance": it.imbalance, "asked": it.mean_fan_out, "alone": it.single_node_share, "busiest": it.peak_query_share, "moved": it.moved,
-                "rises": it.is_monotonic, "fault": shard_key::describe_flaw(it, &workload),
+                "key": named(*at),
+                "distinct": it.distinct,
+                // The most common value and its fraction of the rows.
+                "top": it.top.0,
+                "top_share": it.top.1,
+                "balance": it.imbalance,
+                "asked": it.mean_fan_out,
+                "alone": it.single_node_share,
+                "busiest": it.peak_query_share,
+                "moved": it.moved,
+                "rises": it.is_monotonic,
+                "fault": shard_key::describe_flaw(it, &workload),
             })
         };
         let all: Vec<_> = advice.ranking.iter().map(candidate).collect();
         println!(
             "{}",
             json!({
-                "rows": sample.total_rows, "measured": sample.sampled_rows(), "queries": query_mix, "sound": advice.is_sound,
-                "head": advice.headline, "reasons": advice.reasons, "steps": advice.steps, "overturns": advice.caveats, "candidates": all,
+                "rows": sample.total_rows,
+                "measured": sample.sampled_rows(),
+                "queries": query_mix,
+                "sound": advice.is_sound,
+                "head": advice.headline,
+                "reasons": advice.reasons,
+                "steps": advice.steps,
+                "overturns": advice.caveats,
+                "candidates": all,
             })
         );
         return Ok(true);
@@ -107,16 +123,16 @@ pub fn key(args: &KeyArgs) -> Result<bool, ShardKeyError> {
         println!("  {sentence}");
     }
     let exact = match sample.is_complete() {
-        true => format!("All {} rows were measured.", sample.total_rows),
+        true => format!("Analyzed all {} rows.", sample.total_rows),
         false => format!(
-            "{} of {} rows were measured, drawn by lot: a share is within 0.3 % of the whole table's.",
+            "Analyzed a random sample of {} of {} rows (margin of error: 0.3 percentage points).",
             sample.sampled_rows(),
             sample.total_rows
         ),
     };
-    println!("\n{exact} {}: {query_mix}.\n", if assumed { "Queries, assumed" } else { "Queries" });
+    println!("\n{exact} {}: {query_mix}.\n", if assumed { "Assumed queries" } else { "Queries" });
     let header =
-        ["key", "values", "top value", "its rows", "max/mean", "nodes/query", "busiest", "moved"];
+        ["key", "distinct", "top value", "top frequency", "max/mean", "nodes/query", "peak node load", "moved"];
     let mut lines = vec![header.map(String::from).to_vec()];
     lines.extend(advice.ranking.iter().map(|at| {
         let it = &candidates[*at];

@@ -13,7 +13,7 @@ use super::{EntryError, unexpected};
 pub(super) struct MembershipHarness {
     members: Membership,
     next_index: BTreeMap<NodeId, u64>,
-    /// Commands so far: the log grows by one with each.
+    /// Number of commands run. etcd's harness advances the last log index once per command.
     count: u64,
 }
 

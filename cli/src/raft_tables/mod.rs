@@ -1,4 +1,4 @@
-//! `shardlab tables`: runs etcd's data-driven tests of Raft quorums and membership changes.
+//! `shardlab raft-tests`: runs etcd's data-driven tests of Raft quorums and membership changes.
 
 mod membership;
 mod parser;
@@ -30,7 +30,7 @@ enum EntryError {
     LeaveWithInput,
     #[error("swapping the halves of the joint quorum changes the result")]
     Asymmetric,
-    #[error("adding an empty half changes the vote")]
+    #[error("an empty outgoing configuration changes the vote result")]
     EmptyHalf,
     #[error("expected joint commit index {expected}, found {found}")]
     JointIndex { expected: u64, found: u64 },
@@ -40,7 +40,7 @@ fn unexpected(expected: &'static str, found: &str) -> EntryError {
     EntryError::Unexpected { expected, found: found.into() }
 }
 
-/// Arguments of `shardlab tables`.
+/// Arguments of `shardlab raft-tests`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct TablesArgs {
     /// Test files, or directories of `.txt` files.
@@ -51,7 +51,7 @@ pub struct TablesArgs {
 /// An entry whose output differs from the expected one.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Failure {
-    /// The line on which it begins, counted from 1.
+    /// One-based line number of the entry's command.
     pub line: usize,
     pub command: String,
     pub expected: String,

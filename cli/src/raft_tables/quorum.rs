@@ -80,6 +80,7 @@ fn committed(
     let index = |node: NodeId| {
         indexes.iter().find(|(id, _)| *id == node).and_then(|(_, index)| *index).unwrap_or(0)
     };
+    // An empty configuration imposes no limit, which is represented as `u64::MAX`.
     let both = quorum::majority_value(incoming, index).min(quorum::majority_value(outgoing, index));
     let joint = quorum::joint_majority_index(incoming, outgoing, index).0;
     if joint != quorum::joint_majority_index(outgoing, incoming, index).0 {

@@ -30,13 +30,29 @@ pub(super) struct LoadConfig {
 
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Maelstrom error codes.
+const KEY_DOES_NOT_EXIST: u64 = 20;
+const PRECONDITION_FAILED: u64 = 22;
+/// Other codes that guarantee the request had no effect: node-not-found, not-supported,
+/// temporarily-unavailable, malformed-request, abort, key-already-exists and txn-conflict.
+const DEFINITE_ERRORS: [u64; 7] = [1, 10, 11, 12, 14, 21, 30];
+
+/// Probability that an operation in a transaction is a read, in parts per million.
+const TXN_READ_PPM: u32 = 500_000;
+
+#[derive(Clone, Copy)]
+struct PendingRequest {
+    msg_id: u64,
+    sent_at: Instant,
+    is_read: bool,
+}
+
 struct Client {
     name: String,
     /// Incremented after an unknown outcome: as in Jepsen, the client continues as a new process.
     incarnation: u32,
     next: Instant,
-    /// Message ID, send time, and whether the request is a read.
-    pending: Option<(u64, Instant, bool)>,
+    pending: Option<PendingRequest>,
     count: u64,
 }
 
@@ -89,7 +105,7 @@ impl Clients {
 
     pub(super) fn next_deadline(&self) -> Option<Instant> {
         let next_deadline = |client: &Client| match client.pending {
-            Some((_, since, _)) => since + REQUEST_TIMEOUT,
+            Some(request) => request.sent_at + REQUEST_TIMEOUT,
             None => client.next,
         };
         self.clients.iter().map(next_deadline).min()
@@ -123,7 +139,7 @@ impl Clients {
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
         let client = &mut self.clients[at];
         client.count += 1;
-        client.pending = Some((client.count, now, kind == "read"));
+        client.pending = Some(PendingRequest { msg_id: client.count, sent_at: now, is_read: kind == "read" });
         let mut body = json!({ "type": kind, "msg_id": client.count, "key": key });
         let intern =
             |recorder: &mut HistoryRecorder, value: u64| recorder.intern(&value.to_string());
@@ -154,7 +170,7 @@ impl Clients {
     fn txn_request(&mut self, at: usize, now: Instant, write: &str) -> Json {
         let parts = (0..self.rng.between(1, 4)).map(|_| {
             let key = self.written / WRITES_PER_KEY + self.rng.below(self.config.keys.into());
-            if self.rng.bernoulli(500_000) {
+            if self.rng.bernoulli(TXN_READ_PPM) {
                 return json!(["r", key, null]);
             }
             self.written += 1;
@@ -164,7 +180,7 @@ impl Clients {
         let node = self.nodes[self.rng.below(self.nodes.len() as u64) as usize].clone();
         let client = &mut self.clients[at];
         client.count += 1;
-        client.pending = Some((client.count, now, false));
+        client.pending = Some(PendingRequest { msg_id: client.count, sent_at: now, is_read: false });
         let body = json!({ "type": "txn", "msg_id": client.count, "txn": txn });
         let (name, process) =
             (client.name.clone(), format!("{}.{}", client.name, client.incarnation));
@@ -180,18 +196,18 @@ impl Clients {
         let body = &message["body"];
         let to = message["dest"].as_str().unwrap_or_default();
         let Some(at) = self.clients.iter().position(|client| client.name == to) else { return };
-        let Some((number, _, read)) = self.clients[at].pending else { return };
-        if body["in_reply_to"].as_u64() != Some(number) {
+        let Some(request) = self.clients[at].pending else { return };
+        if body["in_reply_to"].as_u64() != Some(request.msg_id) {
             return;
         }
         let output = match body["type"].as_str().unwrap_or_default() {
             "read_ok" => Output::Found(self.recorder.intern(&body["value"].to_string())),
             "write_ok" | "cas_ok" | "txn_ok" => Output::Done,
             _ => match body["code"].as_u64() {
-                Some(20) if read => Output::Found(shardlab::check::ABSENT),
+                Some(KEY_DOES_NOT_EXIST) if request.is_read => Output::Found(shardlab::check::ABSENT),
                 // A failed compare-and-set still constrains the state.
-                Some(20 | 22) => Output::Mismatch,
-                Some(1 | 10 | 11 | 12 | 14 | 21 | 30) => Output::Failed,
+                Some(KEY_DOES_NOT_EXIST | PRECONDITION_FAILED) => Output::Mismatch,
+                Some(code) if DEFINITE_ERRORS.contains(&code) => Output::Failed,
                 _ => Output::Unknown,
             },
         };
@@ -202,7 +218,7 @@ impl Clients {
     pub(super) fn expire_requests(&mut self, now: Instant) {
         for at in 0..self.clients.len() {
             let late = |since: Instant| now.saturating_duration_since(since) >= REQUEST_TIMEOUT;
-            if self.clients[at].pending.is_some_and(|(_, since, _)| late(since)) {
+            if self.clients[at].pending.is_some_and(|request| late(request.sent_at)) {
                 self.complete(at, Output::Unknown, &json!({ "type": "timeout" }));
             }
         }
@@ -247,7 +263,7 @@ impl Clients {
 
     pub(super) fn summary(&self) -> String {
         let [ok, failed, unknown] = self.counts;
-        format!("{ok} answered, {failed} refused or compared in vain, {unknown} not known")
+        format!("{ok} ok, {failed} failed, {unknown} indeterminate")
     }
 
     pub(super) fn history(self) -> History {

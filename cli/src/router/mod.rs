@@ -1,4 +1,4 @@
-//! `shardlab route`: a minimal Maelstrom. Starts node processes, routes their messages with
+//! `shardlab maelstrom`: a minimal Maelstrom. Starts node processes, routes their messages with
 //! latency, loss and partitions, and checks the client history.
 
 mod client;
@@ -38,7 +38,7 @@ pub enum RouterError {
     UnsupportedOperation,
 }
 
-/// Arguments of `shardlab route`.
+/// Arguments of `shardlab maelstrom`.
 #[derive(Debug, Clone, clap::Args)]
 pub struct RouteArgs {
     /// Node executable; `shardlab node` by default.
@@ -74,10 +74,10 @@ pub struct RouteArgs {
     #[arg(long, default_value_t = 0.0, value_parser = parse_amount)]
     loss: f64,
     /// Seconds between network partitions; 0 disables them.
-    #[arg(long, default_value_t = 4.0, value_parser = parse_amount)]
+    #[arg(long, alias = "cuts", default_value_t = 4.0, value_parser = parse_amount)]
     cuts: f64,
     /// Seconds between shard moves, for nodes with `--shards`; 0 disables them.
-    #[arg(long, default_value_t = 0.0, value_parser = parse_amount)]
+    #[arg(long, alias = "moves", default_value_t = 0.0, value_parser = parse_amount)]
     moves: f64,
     /// Random seed of the router and clients.
     #[arg(long, default_value_t = 1)]
@@ -174,7 +174,7 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     let end = start + Duration::from_secs_f64(args.seconds.clamp(1.0, 3_600.0));
     // Grace period for outstanding requests.
     let drain_deadline = end + Duration::from_secs(2);
-    let bar = terminal::spinner("route");
+    let bar = terminal::spinner("maelstrom");
     let mut next_partition = Duration::from_secs_f64(args.cuts.max(0.0));
     let (mut move_requests, mut moved) = (0, BTreeSet::new());
     loop {
@@ -245,11 +245,11 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     }
     if args.moves > 0.0 {
         let hint = if moved.is_empty() {
-            " (for that, nodes need -- --shards N and two groups or more)"
+            " (moves require `-- --shards N` and at least two groups)"
         } else {
             ""
         };
-        println!("{} shards moved, by {move_requests} orders{hint}", moved.len());
+        println!("{} shards moved after {move_requests} move requests{hint}", moved.len());
     }
     if args.workload == Workload::LinKv {
         // A migration test in which no shard moved fails.
@@ -260,7 +260,7 @@ pub fn route(args: &RouteArgs) -> Result<bool, RouterError> {
     let list = args.workload == Workload::TxnListAppend;
     let report = check_history("history".to_owned(), clients.lines().join("\n").as_bytes(), list)?;
     println!("{} transactions: {}", clients.completed(), clients.summary());
-    println!("{} messages, {} of them lost or cut off", network.sent, network.lost);
+    println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
     print!("{}", report.render(true));
     Ok(clients.succeeded() > 0 && report.allows(&args.level) == Some(true))
 }
@@ -277,9 +277,10 @@ fn random_partition(names: &[String], rng: &mut Rng) -> Vec<String> {
 }
 
 fn reply_node_not_found(network: &mut Network, flight: &InFlightMessage) {
-    let text = format!("{} is not there", flight.to);
+const NODE_NOT_FOUND: u64 = 1;
+    let text = format!("node {} not found", flight.to);
     let msg_id = &flight.message["body"]["msg_id"];
-    let body = json!({ "type": "error", "in_reply_to": msg_id, "code": 1, "text": text });
+    let body = json!({ "type": "error", "in_reply_to": msg_id, "code": NODE_NOT_FOUND, "text": text });
     let reply = json!({ "src": flight.to, "dest": flight.message["src"], "body": body });
     network.send(reply);
 }
@@ -292,7 +293,7 @@ fn check_linearizability(clients: Clients, network: &Network) -> Result<bool, Ro
         .map_err(|_| RouterError::UnsupportedOperation)?;
     let verdict = checker.decide();
     println!("{count} operations: {counts}");
-    println!("{} messages, {} of them lost or cut off", network.sent, network.lost);
+    println!("{} messages, {} dropped by loss or partitions", network.sent, network.lost);
     println!("{verdict}");
     Ok(verdict == Verdict::Linearizable)
 }

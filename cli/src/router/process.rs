@@ -12,8 +12,9 @@ use super::RouterError;
 
 pub(super) enum NodeOutput {
     Message(Json),
-    /// The node's name and a line that is not JSON.
+    /// A line of output that is not JSON.
     Invalid(String, String),
+    /// The named node closed its standard output.
     Exited(String),
 }
 

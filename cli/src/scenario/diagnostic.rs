@@ -9,7 +9,6 @@ pub struct SourceDiagnostic<'a> {
     /// `error` or `warning`.
     pub severity: &'a str,
     pub message: &'a str,
-    pub suggestion: Option<&'a str>,
 }
 
 impl SourceDiagnostic<'_> {
@@ -26,11 +25,8 @@ impl SourceDiagnostic<'_> {
         let margin = " ".repeat(number.to_string().len());
         let Self { file, severity, message, .. } = self;
         let carets = format!("{}{}", " ".repeat(column), "^".repeat(width));
-        // Omit a suggestion that the message already quotes.
-        let suggestion = self.suggestion.filter(|word| !message.contains(&format!("\"{word}\"")));
-        let advice = suggestion.map(|it| format!(" did you mean `{it}`?")).unwrap_or_default();
         format!(
-            "{file}:{number}:{}: {severity}: {message}\n {number} | {line}\n {margin} | {carets}{advice}\n",
+            "{file}:{number}:{}: {severity}: {message}\n {number} | {line}\n {margin} | {carets}\n",
             column + 1
         )
     }
@@ -47,12 +43,11 @@ mod tests {
     #[test]
     fn carets_underline_span() {
         let text = "title x\nat 1s crsh n3\n";
-        let message = "no such word";
+        let message = "unknown command `crsh`; did you mean `crash`?";
         let severity = "error";
-        let suggestion = Some("crash");
         let diagnostic =
-            SourceDiagnostic { file: "a.lab", text, span: (14, 18), severity, message, suggestion };
-        let expected = "a.lab:2:7: error: no such word\n 2 | at 1s crsh n3\n   |       ^^^^ did you mean `crash`?\n";
+            SourceDiagnostic { file: "a.lab", text, span: (14, 18), severity, message };
+        let expected = format!("a.lab:2:7: error: {message}\n 2 | at 1s crsh n3\n   |       ^^^^\n");
         assert_eq!(diagnostic.render(), expected);
     }
 
@@ -60,7 +55,7 @@ mod tests {
     fn clamps_span_to_char_boundaries() {
         let render = |span| {
             let (severity, message) = ("error", "m");
-            SourceDiagnostic { file: "a", text: "ä", span, severity, message, suggestion: None }
+            SourceDiagnostic { file: "a", text: "ä", span, severity, message }
                 .render()
         };
         assert!(render((2, 2)).contains("|  ^"));

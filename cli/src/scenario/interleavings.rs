@@ -19,7 +19,8 @@ pub struct InterleavingsArgs {
     /// A scenario file with a database and at least two sessions.
     file: PathBuf,
     /// Maximum number of interleavings; if there are more, a random sample is run.
-    #[arg(long, default_value_t = 2_000, value_parser = clap::value_parser!(u64).range(1..))]
+    #[arg(long, alias = "most", default_value_t = 2_000)]
+    #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     most: u64,
     /// Print a link to one example of each outcome, using this playground URL.
     #[arg(long)]
@@ -66,9 +67,9 @@ pub fn interleavings(args: &InterleavingsArgs) -> Result<bool, ScenarioError> {
     let report = explore(&fs::read(&args.file)?, args.most)?;
     let is_sampled = report.is_sampled();
     match report.all.total() {
-        total if !is_sampled => println!("All {total} orders of the steps."),
-        u64::MAX => println!("{} orders of the steps, drawn by chance.", report.run_count),
-        total => println!("{} of {total} orders of the steps, drawn by chance.", report.run_count),
+        total if !is_sampled => println!("Ran all {total} interleavings."),
+        u64::MAX => println!("Ran a random sample of {} interleavings.", report.run_count),
+        total => println!("Ran a random sample of {} of {total} interleavings.", report.run_count),
     }
     for (name, tally) in &report.databases {
         println!("\n{name}");
@@ -105,7 +106,7 @@ mod tests {
                 .collect()
         };
         // Only the two serial schedules avoid write skew.
-        let serial = "all committed, as if one after the other".to_owned();
+        let serial = "all committed, serializable".to_owned();
         assert_eq!(outcomes(0), [("write skew on x, y".to_owned(), 18), (serial.clone(), 2)]);
         let strict = outcomes(1);
         assert!(strict.iter().all(|(text, _)| !text.contains("skew")), "{strict:?}");

@@ -1,4 +1,4 @@
-//! `shardlab words`: searches the keyword reference.
+//! `shardlab keywords`: searches the keyword reference.
 
 use shardlab::LABS;
 use shardlab::session::{ReferenceEntry, ReferenceSection, search_reference};
@@ -48,7 +48,7 @@ mod tests {
 
     fn all(terms: &[&str]) -> Vec<&'static str> {
         let terms: Vec<String> = terms.iter().map(|one| (*one).to_owned()).collect();
-        search(&terms).into_iter().flat_map(|one| one.entries).map(|one| one.keyword).collect()
+        search(&terms).into_iter().flat_map(|section| section.entries).map(|one| one.keyword).collect()
     }
 
     #[test]
@@ -61,9 +61,9 @@ mod tests {
         assert!(both.contains(&"full") && !both.contains(&"crash"), "{both:?}");
         assert!(both.len() < all(&["disk"]).len());
         // No entry matches both terms.
-        let each = all(&["busy", "stored"]);
-        assert!(each.contains(&"busy") && each.contains(&"stored"), "{each:?}");
-        assert_eq!(all(&["without a word"]), ["crash"]);
+        let each = all(&["busy", "majority-durable"]);
+        assert!(each.contains(&"busy") && each.contains(&"majority-durable"), "{each:?}");
+        assert_eq!(all(&["names the current leader"]), ["crash"]);
         assert!(all(&["no such word at all"]).is_empty());
     }
 }

@@ -24,10 +24,10 @@ pub struct LinkArgs {
     /// A scenario file, or `-` for standard input.
     file: Option<PathBuf>,
     /// Playground URL to prefix the link with.
-    #[arg(long, default_value = "")]
+    #[arg(long, alias = "page", default_value = "")]
     page: String,
     /// Decode this URL or URL fragment and print its scenario.
-    #[arg(long, conflicts_with = "file", required_unless_present = "file")]
+    #[arg(long, alias = "read", conflicts_with = "file", required_unless_present = "file")]
     read: Option<String>,
 }
 

@@ -48,7 +48,7 @@ mod tests {
             format!("place jump, 4 nodes\nload file \"Cargo.toml\" column \"{column}\"\n")
         };
         assert!(open(path, &text("1")).is_ok());
-        let message = describe(&open(path, &text("nope")).map(drop).expect_err("there is none"));
+        let message = describe(&open(path, &text("nope")).map(drop).expect_err("the column does not exist"));
         assert!(message.contains("no keys in column `nope`"), "{message}");
     }
 }

@@ -24,6 +24,6 @@ pub enum ScenarioError {
     KeyFile { file: String, source: fs::FileError },
     #[error("{file}: {keys} has no keys in column `{column}`")]
     EmptyColumn { file: String, keys: String, column: String },
-    #[error("expected a valid scenario with at least two sessions of untimed steps")]
+    #[error("expected a valid scenario with at least two sessions whose steps have no `at` time")]
     NoInterleavings,
 }

@@ -38,7 +38,7 @@ pub struct RunReport {
     /// Static diagnostics, followed by run-time ones: ineffective statements and rejected or
     /// pending commands.
     pub remarks: Vec<Diagnostic>,
-    /// Length of the static prefix of `remarks`.
+    /// Length of the static prefix of `warnings`.
     static_remarks: usize,
     /// Wall-clock time.
     pub elapsed: Duration,
@@ -111,7 +111,7 @@ pub fn format_table(lines: &[Vec<String>]) -> String {
 }
 
 impl RunReport {
-    /// Maps remarks back to the original source if overriding the seed inserted a line.
+    /// Maps warnings back to the original source if overriding the seed inserted a line.
     pub fn restore_line_numbers(&mut self, original: &str, seeded: &str) {
         if original.lines().count() == seeded.lines().count() {
             return;
@@ -123,8 +123,7 @@ impl RunReport {
         }
     }
 
-    /// One row per metric and one column per cluster. All-zero rows are omitted unless `all` is
-    /// set.
+    /// One row per metric and one column per cluster.
     fn metrics_table(&self, all: bool) -> String {
         let (mut columns, mut rows): (Vec<&str>, Vec<(&str, Cells<'_>)>) = Default::default();
         let mut hidden = 0;
@@ -163,20 +162,21 @@ impl RunReport {
         }));
         let mut text = format_table(&lines);
         if hidden > 0 {
-            let _ = writeln!(text, "  {hidden} more are zero: --all shows them");
+            let _ = writeln!(text, "  {hidden} zero-valued metrics hidden; --all shows them");
         }
         text
     }
 
-    /// `all` includes metrics that are zero.
+    /// Formats the verdicts, warnings, timeline and metrics for a terminal.
     #[must_use]
     pub fn render(&self, all: bool) -> String {
         let mut text = format!("{}\n", self.title);
         if let Some(message) = &self.truncated {
-            let _ = writeln!(text, "  CUT    {message}");
+            let _ = writeln!(text, "  TRUNCATED  {message}");
         }
         for (verdict, untested) in self.verdicts.iter().zip(&self.untested) {
             let word = match outcome(verdict) {
+            // The scenario expected a violation, and the checker found one.
                 HOLDS if verdict.outcome() == shardlab::session::Outcome::Caught => {
                     "caught".to_owned()
                 }
@@ -192,11 +192,11 @@ impl RunReport {
                     .iter()
                     .map(|(invariant, why)| format!("{invariant} ({why})"))
                     .collect();
-                let _ = writeln!(text, "         not put to the test: {}", parts.join(", "));
+                let _ = writeln!(text, "         not exercised: {}", parts.join(", "));
             }
         }
         for Diagnostic { line, message, .. } in &self.remarks[self.static_remarks..] {
-            let _ = writeln!(text, "  REMARK line {line}: {message}");
+            let _ = writeln!(text, "  WARNING line {line}: {message}");
         }
         for (at, message) in self.timeline.iter().take(MAX_TIMELINE_ENTRIES) {
             let _ = writeln!(text, "  {:>9.3} s  {message}", *at as f64 / 1e6);
@@ -209,7 +209,8 @@ impl RunReport {
         let (events, hash, elapsed) = (self.events, self.hash, terminal::duration(self.elapsed));
         let _ = writeln!(
             text,
-            "  seed {}, {events} events in {seconds} s of its time, {elapsed} of ours; trace {hash:016x}",
+            "  seed {}, {events} events, {seconds} s simulated, {elapsed} elapsed; trace \
+             {hash:016x}",
             self.seed
         );
         text
@@ -220,10 +221,16 @@ impl RunReport {
         let verdict = |(it, untested): (&Verdict, &Vec<(&'static str, &'static str)>)| {
             let untested: Vec<&str> = untested.iter().map(|(invariant, _)| *invariant).collect();
             json!({
-                "text": it.text, "holds": it.holds, "outcome": outcome(it), "measured": it.measured, "reason": it.reason,
-                "evidence": it.evidence, "untried": untested,
+                "text": it.text,
+                "holds": it.holds,
+                "outcome": outcome(it),
+                "measured": it.measured,
+                "reason": it.reason,
+                "evidence": it.evidence,
+                "untried": untested,
             })
         };
+        // Metric values are stored in millionths.
         let metric = |it: &MetricView| (it.name.clone(), json!(it.value as f64 / 1e6));
         let remark = |it: &Diagnostic| json!({ "line": it.line, "message": it.message });
         let shown = |it: &MetricView| (it.name.clone(), json!(it.formatted));
@@ -274,13 +281,12 @@ pub const OPEN: &str = "open";
 /// The run never exercised the invariant.
 pub const UNTESTED: &str = "untested";
 
-/// Renders either the hints or the errors.
+/// Renders the warnings if `warnings` is set, and otherwise the errors.
 fn render_diagnostics(file: &str, text: &str, session: &Session, hints: bool) -> String {
-    let severity = if hints { "hint" } else { "error" };
+    let severity = if hints { "warning" } else { "error" };
     let shown = session.diagnostics().into_iter().filter(|it| it.is_warning == hints).map(|it| {
         let span = (it.start as usize, it.end as usize);
-        let suggestion = it.suggestion.as_deref();
-        SourceDiagnostic { file, text, span, severity, message: &it.message, suggestion }.render()
+        SourceDiagnostic { file, text, span, severity, message: &it.message }.render()
     });
     shown.collect()
 }
@@ -292,14 +298,14 @@ mod tests {
 
     #[test]
     fn lists_faults_and_captions() {
-        let text = "raft 3 nodes\nend 4s\ndisk n1 size 1B\nat 1s say \"Look.\"\nat 2s wipe n2\nat 3s cut n3\n";
+        let text = "raft 3 nodes\nend 4s\ndisk n1 size 1B\nat 1s caption \"Look.\"\nat 2s wipe n2\nat 3s partition n3\n";
         let shown = run_scenario("a.lab", text).unwrap().render(false);
         for expected in
-            ["1.000 s  \"Look.\"", "2.000 s  n2 crashes", "n2 has an empty disk", "cut off: n3"]
+            ["1.000 s  \"Look.\"", "2.000 s  n2 crashes", "n2 disk is wiped", "isolated: n3"]
         {
             assert!(shown.contains(expected), "{expected}: {shown}");
         }
-        assert!(shown.contains("n1 stops its process"), "{shown}");
+        assert!(shown.contains("n1 halts"), "{shown}");
     }
 
     #[test]
@@ -322,9 +328,9 @@ mod tests {
         let text = "raft 3 nodes\nend 4s\nat 2s c1: put x 1\nexpect agreement\nexpect durable\n";
         let result = run_scenario("a.lab", text).unwrap();
         assert!(result.holds, "{result:?}");
-        let message = "not put to the test: leader-complete (no leader came after something had been committed)";
+        let message = "not exercised: leader-completeness (no leader was elected after a commit)";
         assert!(result.render(false).contains(message), "{}", result.render(false));
-        assert_eq!(result.json()["verdicts"][0]["untried"], json!(["leader-complete"]));
+        assert_eq!(result.json()["verdicts"][0]["untried"], json!(["leader-completeness"]));
         assert_eq!(result.json()["verdicts"][1]["untried"], json!([]));
     }
 
@@ -345,8 +351,8 @@ mod tests {
                     at 4s transfer leader to n3\nnemesis jump, until 9s\n";
         let result = run_scenario("a.lab", text).unwrap();
         for expected in [
-            "REMARK line 4: This changed nothing: it met no message, as none was on its way from n1 to n3.",
-            "REMARK line 5: It was refused: n",
+            "WARNING line 4: statement had no effect: no message was in flight from n1 to n3",
+            "WARNING line 5: command failed: n",
         ] {
             assert!(
                 result.render(false).contains(expected),
@@ -355,7 +361,7 @@ mod tests {
             );
         }
         assert!(
-            result.hints.contains("a.lab:6:") && !result.render(false).contains("\"jump\""),
+            result.hints.contains("a.lab:6:") && !result.render(false).contains("`jump`"),
             "{result:?}"
         );
         let lines = |result: &RunReport| -> Vec<Value> {

@@ -8,7 +8,7 @@ use super::report::format_table;
 
 const REQUEST_METRICS: [&str; 4] = ["throughput", "p50", "p99", "failed"];
 const TXN_METRICS: [&str; 4] = ["throughput", "p50", "p99", "abort-rate"];
-const PLACEMENT_METRICS: [&str; 3] = ["balance", "spread", "moved"];
+const PLACEMENT_METRICS: [&str; 3] = ["balance", "load-cv", "moved"];
 const EVENTS_PER_STEP: u32 = 100_000;
 
 /// Returns `None` if the scenario has no `vary` statement.
@@ -54,7 +54,7 @@ fn line(point: &SweepPoint, metrics: &[String]) -> Vec<String> {
         let metric = point.metrics.iter().find(|metric| metric.name == *name);
         metric.map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
     };
-    let suffix = if point.truncation.is_some() { " (cut)" } else { "" };
+    let suffix = if point.truncation.is_some() { " (truncated)" } else { "" };
     std::iter::once(format!("{}{suffix}", point.value)).chain(metrics.iter().map(shown)).collect()
 }
 
@@ -77,6 +77,6 @@ mod tests {
             "a.lab",
             "end 1s\nring 3 nodes, 1 vnodes\nload 100 keys\nvary vnodes 1 4\n",
         );
-        assert!(spread.is_some_and(|table| table.contains("spread") && !table.contains("p99")));
+        assert!(spread.is_some_and(|table| table.contains("load-cv") && !table.contains("p99")));
     }
 }

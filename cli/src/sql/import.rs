@@ -4,13 +4,13 @@ use shardlab::sql::error::Span;
 use shardlab::sql::parse::ast::Ident;
 use shardlab::sql::parse::statement::{CopyData, Insert, Statement};
 use shardlab::sql::value::{Type, cast};
-use shardlab::sql::{Cluster, Dialect, Reply, SqlError, SqlResult, Value, csv};
+use shardlab::sql::{Cluster, Dialect, Reply, SqlError, SqlResult, SqlState, Value, csv};
 
-/// Types that a column may turn out to have, the narrowest first.
+/// Candidates for type inference, narrowest first.
 const CANDIDATE_TYPES: [Type; 6] =
     [Type::BigInt, Type::Decimal(None), Type::Date, Type::Timestamp, Type::TimestampTz, Type::Uuid];
 
-/// COPY, for a text of any length. If columns are named, the text has a header.
+/// Runs `COPY` on CSV text, bypassing the SQL parser. A non-empty `columns` implies a header row.
 pub fn copy(
     cluster: &mut Cluster,
     table: &str,
@@ -51,7 +51,7 @@ pub fn import(cluster: &mut Cluster, table: &str, text: &str) -> SqlResult<Reply
         Ok(())
     })?;
     if names.is_empty() {
-        return Err(SqlError::new("expected a header row with column names"));
+        return Err(SqlError::new(SqlState::BadCopyFileFormat, "expected a header row with column names"));
     }
     if existing.is_none() {
         let quoted = |name: &str| format!("\"{}\"", name.replace('"', "\"\""));

@@ -26,28 +26,28 @@ pub enum SqlCommandError {
     Script(#[from] slt::ScriptError),
     #[error("terminal I/O failed")]
     Terminal(#[source] std::io::Error),
-    #[error("expected 1 to {SHARDS_MAX} shards, found {0}")]
+    #[error("expected 1 to {MAX_SHARDS} shards, found {0}")]
     ShardCount(usize),
     #[error("--scenario requires a schema dump, but none of the files is one")]
     NoSchema,
     #[error("expected a scale factor from 0.01 to 0.4, found {0}")]
     Scale(f64),
-    #[error("cannot load table `{table}`: {}", problem.message)]
-    Load { table: &'static str, problem: SqlError },
+    #[error("cannot load table `{table}`: {error}")]
+    Load { table: &'static str, error: SqlError },
     #[error("cannot run DuckDB")]
     DuckDb(#[source] std::io::Error),
 }
 
 /// An engine error, together with the SQL text that its position refers to.
 #[derive(Debug, thiserror::Error)]
-#[error("{}", problem.render(sql))]
+#[error("{}", error.render(sql))]
 pub struct StatementError {
-    problem: SqlError,
+    error: SqlError,
     sql: String,
 }
 
 fn execute(cluster: &mut Cluster, sql: &str) -> Result<Vec<Reply>, StatementError> {
-    cluster.run(sql).map_err(|problem| StatementError { problem, sql: sql.into() })
+    cluster.run(sql).map_err(|error| StatementError { error, sql: sql.into() })
 }
 
 /// Sharding of tables without a SHARD BY clause.
@@ -146,21 +146,21 @@ pub struct SltArgs {
     #[arg(long, value_enum, default_value_t = Engine::Sqlite)]
     pub engine: Engine,
     /// Maximum number of failures to print per run.
-    #[arg(long, default_value_t = 5)]
+    #[arg(long, alias = "show", default_value_t = 5)]
     pub show: usize,
     /// Test files, or directories of `.test` and `.slt` files.
     #[arg(required = true)]
     pub paths: Vec<PathBuf>,
 }
 
-const SHARDS_MAX: usize = 4_096;
+const MAX_SHARDS: usize = 4_096;
 
 fn settings(
     shards: usize,
     engine: Engine,
     placement: Placement,
 ) -> Result<Settings, SqlCommandError> {
-    if shards == 0 || shards > SHARDS_MAX {
+    if shards == 0 || shards > MAX_SHARDS {
         return Err(SqlCommandError::ShardCount(shards));
     }
     let (dialect, spread) = (engine.dialect(), placement.spread());
@@ -178,7 +178,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
         let is_interactive = file == Path::new("-") && std::io::stdin().is_terminal();
         texts.push(if is_interactive { None } else { Some(fs::read(file)?) });
     }
-    // A VSchema refers to tables in earlier files.
+    // Import all files up to the last schema dump together: a VSchema refers to earlier tables.
     let is_foreign = |text: &Option<String>| text.as_ref().is_some_and(|it| needs_import(it));
     let is_schema = args.engine == Engine::Postgresql || args.scenario;
     let is_csv =
@@ -213,7 +213,7 @@ pub fn sql(args: &SqlArgs) -> Result<bool, SqlCommandError> {
                 eprintln!(
                     "{}: {}",
                     file.display(),
-                    loaded.map_or_else(|it| it.message.clone(), |it| it.command_tag)
+                    loaded.map_or_else(|it| it.to_string(), |it| it.command_tag)
                 );
             }
             Some(text) => passed &= run(&mut cluster, text, args),
@@ -246,7 +246,7 @@ fn load_schema(files: &[PathBuf], texts: &[Option<String>]) -> String {
     imported.sql
 }
 
-/// Takes statements from a terminal: each ends with a semicolon at the end of a line.
+/// Reads statements interactively. A semicolon at the end of a line submits the input.
 fn repl(cluster: &mut Cluster, args: &SqlArgs) -> Result<(), SqlCommandError> {
     let mut text = String::new();
     loop {

@@ -1,8 +1,8 @@
 //! Reads from the environment which part of a sweep this process should run.
 //!
-//! A scheduler of job arrays starts one command many times and gives each start its index in an
-//! environment variable. Two variables of our own fill the gaps: `SHARDLAB_PART_COUNT` for schedulers
-//! that give the index but not the count, and `SHARDLAB_PART_INDEX` for those that give neither.
+//! A job array scheduler runs one command as many tasks and passes each its index in an environment
+//! variable. Set `SHARDLAB_PART_COUNT` if the scheduler does not provide the task count, and also
+//! `SHARDLAB_PART_INDEX` if it provides no index.
 
 use super::seed::SweepPart;
 
@@ -17,9 +17,9 @@ pub enum JobArrayError {
     MissingVariable { set: &'static str, missing: &'static str },
     #[error("{variables}: the parts are numbered {first} to {last}")]
     OutOfRange { variables: String, first: u64, last: u64 },
-    #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.share, .1.source, .1.share)]
+    #[error("{} selects part {}, but {} selects part {}; pass --part K/N", .0.source, .0.part, .1.source, .1.part)]
     ConflictingParts(DetectedPart, DetectedPart),
-    #[error("{} implies {} parts, but {COUNT}={count}; pass --part K/N", found.source, found.share.of)]
+    #[error("{} implies {} parts, but {COUNT}={count}; pass --part K/N", found.source, found.part.count)]
     ConflictingCount { found: DetectedPart, count: u64 },
     #[error("SLURM_ARRAY_TASK_MAX={max}, but {COUNT}={count}; number the tasks 0-{}", count - 1)]
     SlurmTooManyTasks { max: u64, count: u64 },
@@ -80,8 +80,8 @@ const SCHEDULERS: [SchedulerVars; 8] = [
 /// A part, and the variables that it was taken from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DetectedPart {
-    pub share: SweepPart,
-    /// The variables with their values, as one would type them.
+    pub part: SweepPart,
+    /// The variables in `NAME=value` form, for messages.
     pub source: String,
 }
 
@@ -94,13 +94,13 @@ pub fn detect_part(
     let pairs = SCHEDULERS.iter().map(|pair| read.pair(pair)).collect::<Result<Vec<_>, _>>()?;
     let mut all = all.chain(pairs.into_iter().flatten());
     let Some(first) = all.next() else { return read.without_index() };
-    if let Some(other) = all.find(|other| other.share != first.share) {
+    if let Some(other) = all.find(|other| other.part != first.part) {
         return Err(JobArrayError::ConflictingParts(first, other));
     }
     read.validate_count(first).map(Some)
 }
 
-/// Reads numbers out of an environment.
+/// Parses environment variables obtained from a lookup function.
 struct Variables<'e, E>(&'e E);
 
 impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
@@ -163,7 +163,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         if !is_regular {
             return Err(JobArrayError::SlurmIrregular { task, low, high, step });
         }
-        // One task of a larger array, submitted again, looks like this.
+        // Probably a resubmitted task of a larger array, whose size is unknown.
         if low == high && low > 1 {
             return Err(unknown_size());
         }
@@ -175,7 +175,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
         match (self.number(pair.index)?, self.number(pair.count)?) {
             (None, None) => Ok(None),
             (_, Some(0)) => Err(JobArrayError::ZeroCount(pair.count)),
-            // Many schedulers set both for every job: one that runs alone is the first of one.
+            // Many schedulers set a count of 1 for jobs that are not parallel.
             (_, Some(1)) => Ok(None),
             (Some(index), None) => match self.count()? {
                 Some(count) => {
@@ -207,7 +207,7 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
     /// Rejects a part that conflicts with `SHARDLAB_PART_COUNT`.
     fn validate_count(&self, found: DetectedPart) -> Result<DetectedPart, JobArrayError> {
         match self.count()? {
-            Some(count) if count != found.share.of => {
+            Some(count) if count != found.part.count => {
                 Err(JobArrayError::ConflictingCount { found, count })
             }
             _ => Ok(found),
@@ -216,13 +216,13 @@ impl<E: Fn(&str) -> Option<String>> Variables<'_, E> {
 }
 
 /// Converts a scheduler's index, counted from `first`.
-fn part(number: u64, first: u64, of: u64, source: String) -> Result<DetectedPart, JobArrayError> {
+fn part(number: u64, first: u64, count: u64, source: String) -> Result<DetectedPart, JobArrayError> {
     match number.checked_sub(first) {
-        Some(index) if index < of => {
-            Ok(DetectedPart { share: SweepPart { number: index + 1, of }, source })
+        Some(index) if index < count => {
+            Ok(DetectedPart { part: SweepPart { number: index + 1, count }, source })
         }
         _ => {
-            let last = first.saturating_add(of - 1);
+            let last = first.saturating_add(count - 1);
             Err(JobArrayError::OutOfRange { variables: source, first, last })
         }
     }
@@ -251,14 +251,14 @@ mod tests {
         };
     }
 
-    /// The part that some variables stand for, as `K/N`.
+    /// Detects the part from `NAME=value` assignments and formats it as `K/N`.
     fn detect(variables: &str) -> Result<String, JobArrayError> {
         let lookup = |name: &str| {
             let mut pairs = variables.split_whitespace().filter_map(|pair| pair.split_once('='));
             pairs.find(|(it, _)| *it == name).map(|(_, value)| value.to_owned())
         };
         detect_part(lookup)
-            .map(|found| found.map_or_else(|| "none".into(), |it| it.share.to_string()))
+            .map(|found| found.map_or_else(|| "none".into(), |it| it.part.to_string()))
     }
 
     #[test]
@@ -272,7 +272,7 @@ mod tests {
             (slurm!(3, 0, 15, 16, 1), "4/16"),
             (slurm!(1, 1, 5, 5, 1), "1/5"),
             (slurm!(14, 10, 18, 3, 4), "2/3"),
-            // The last step of 0-15:4 is 12, and Slurm may call the end 15 or 12.
+            // The last task of 0-15:4 is 12; Slurm may report the maximum as 15 or 12.
             (slurm!(12, 0, 15, 4, 4), "4/4"),
             (slurm!(0, 0, 0, 1, 1), "1/1"),
             ("SLURM_ARRAY_TASK_ID=2 SLURM_ARRAY_TASK_MIN=1 SLURM_ARRAY_TASK_MAX=4", "2/4"),
@@ -306,7 +306,7 @@ mod tests {
         assert_eq!(detect(resubmitted).unwrap(), "8/20");
         let resubmitted = concat!(slurm!(7, 3, 7, 2, 1), " SHARDLAB_PART_COUNT=20");
         assert_eq!(detect(resubmitted).unwrap(), "8/20");
-        // Without the count they are refused: they would take another part than before.
+        // Without the count they are rejected, because they would map to different parts.
         for resubmitted in [slurm!(7, 7, 7, 1, 1), slurm!(7, 3, 7, 2, 1)] {
             let message = describe(&detect(resubmitted).unwrap_err());
             assert!(message.contains("set SHARDLAB_PART_COUNT to their total"), "{message}");

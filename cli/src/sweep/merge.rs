@@ -83,7 +83,7 @@ fn merge_files(files: Vec<(String, Vec<SweepSummary>)>) -> Result<SweepSummary, 
     joined.ok_or(MergeError::Empty(before))
 }
 
-/// Joins files of JSON lines and prints the summary; `Ok(false)` if a seed failed or is missing.
+/// Merges JSON Lines files and prints the summary; `Ok(false)` if a seed failed or is missing.
 pub fn merge(files: &[PathBuf], json: bool) -> Result<bool, MergeError> {
     let mut summaries = Vec::new();
     for file in files {
@@ -131,8 +131,8 @@ mod tests {
         let killed = file(&[line(1, true)]);
         let (again, torn) = joined(&[&killed, &whole, &other]).unwrap();
         assert_eq!((again.render_counts(), torn), (once.render_counts(), 0));
-        assert!(again.render().contains("1 lines were there again and count once"));
-        // Without the second start its seeds are missing.
+        assert!(again.render().contains("1 duplicate records ignored"));
+        // Without the retry, the killed part's remaining seed is missing.
         assert_eq!(joined(&[&killed, &other]).unwrap().0.missing(), [3]);
     }
 

@@ -98,11 +98,11 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
             return Ok(false);
         }
         for seed in failing.iter().take(MAX_REPRODUCERS) {
-            println!("\n# Fails; this text reproduces it:\n{}", session.text_with_seed(*seed));
+            println!("\n# Scenario that reproduces the failure:\n{}", session.text_with_seed(*seed));
         }
         let others = [
-            (&undecided, "Here something was not decided"),
-            (&untested, "Here nothing put some law to the test"),
+            (&undecided, "Scenario with an undecided expectation"),
+            (&untested, "Scenario in which an invariant was not exercised"),
         ];
         let other = others.iter().find(|(seeds, _)| !seeds.is_empty());
         if let (true, Some((seeds, words))) = (failing.is_empty(), other) {
@@ -114,7 +114,7 @@ pub fn sweep(args: &SweepArgs) -> Result<bool, SweepError> {
 
 fn empty_part_message(share: SweepPart, seeds: SeedRange) -> String {
     let SeedRange { start, end } = seeds;
-    format!("No seed of {start}..{end} falls into part {share}: there is nothing to run.")
+    format!("nothing to run: part {share} of {start}..{end} contains no seeds")
 }
 
 /// `--part` takes precedence over the job array's environment.
@@ -125,8 +125,8 @@ fn resolve_part(explicit: Option<SweepPart>) -> Result<SweepPart, SweepError> {
     let Some(found) = job_array::detect_part(|name| std::env::var(name).ok())? else {
         return Ok(SweepPart::WHOLE);
     };
-    eprintln!("part {} of the seeds, by {}", found.share, found.source);
-    Ok(found.share)
+    eprintln!("part {} of the seeds, selected by {}", found.part, found.source);
+    Ok(found.part)
 }
 
 /// Minimizes the scenario while preserving its first failing expectation.
@@ -141,7 +141,7 @@ fn shrink_failure(mut session: Session) -> String {
     let bar = terminal::spinner("shrinking");
     while !shrink.step() {
         bar.set_message(format!(
-            "shrinking: {} texts tried, {} statements left",
+            "shrinking: {} attempts, {} statements left",
             shrink.attempts(),
             shrink.remaining_statements()
         ));
@@ -149,7 +149,7 @@ fn shrink_failure(mut session: Session) -> String {
     bar.finish_and_clear();
     let tried = shrink.attempts();
     format!(
-        "\n# The shortest text of {tried} in which \"{}\" fails:\n{}",
+        "\n# Smallest scenario in which `{}` fails, after {tried} attempts:\n{}",
         broken.text,
         shrink.text()
     )
@@ -225,7 +225,7 @@ mod tests {
         assert!(message.starts_with("a.lab: nothing to run"), "{message}");
         let dir = tempfile::tempdir().unwrap();
         let args = SweepArgs {
-            file: dir.path().join("mistake.lab"),
+            file: dir.path().join("invalid.lab"),
             seeds: SeedRange { start: 0, end: 2 },
             part: None,
             json: false,
@@ -233,15 +233,15 @@ mod tests {
         };
         fs::write(&args.file, "rng 4 nodes\n").unwrap();
         let message = describe(&sweep(&args).unwrap_err());
-        assert!(message.contains("mistake.lab:1:1: error:"), "{message}");
+        assert!(message.contains("invalid.lab:1:1: error:"), "{message}");
     }
 
     #[test]
     fn reports_empty_part() {
-        let (share, seeds) = (SweepPart { number: 200, of: 300 }, SeedRange { start: 0, end: 100 });
+        let (share, seeds) = (SweepPart { number: 200, count: 300 }, SeedRange { start: 0, end: 100 });
         assert_eq!(share.seeds(seeds).count(), 0);
         let message = empty_part_message(share, seeds);
-        assert_eq!(message, "No seed of 0..100 falls into part 200/300: there is nothing to run.");
+        assert_eq!(message, "nothing to run: part 200/300 of 0..100 contains no seeds");
     }
 
     #[test]
@@ -278,8 +278,8 @@ mod tests {
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         let counts = summary.render_counts();
         for expected in [
-            "remark on line 3 (5 of 5): This changed nothing: it met no message",
-            "remark on line 5 (5 of 5): \"jump\" does nothing here",
+            "warning on line 3 (5 of 5): statement had no effect: no message was in flight",
+            "warning on line 5 (5 of 5): fault `jump` has no effect",
         ] {
             assert!(counts.contains(expected), "{expected}: {counts}");
         }

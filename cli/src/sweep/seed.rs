@@ -1,4 +1,4 @@
-//! Ranges of seeds, and parts of ranges that machines can share.
+//! Seed ranges and their division into parts that run on separate machines.
 
 use std::fmt;
 use std::str::FromStr;
@@ -34,25 +34,25 @@ impl FromStr for SeedRange {
 /// Part K of N takes every Nth seed, starting with the Kth.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct SweepPart {
-    /// Which part, counted from 1.
+    /// One-based part number.
     pub number: u64,
-    /// How many parts.
-    pub of: u64,
+    /// Total number of parts.
+    pub count: u64,
 }
 
 impl SweepPart {
-    pub const WHOLE: Self = Self { number: 1, of: 1 };
+    pub const WHOLE: Self = Self { number: 1, count: 1 };
 
     pub fn seeds(self, range: SeedRange) -> impl Iterator<Item = u64> {
         let first = range.start.saturating_add(self.number - 1);
-        let step = usize::try_from(self.of).unwrap_or(usize::MAX);
+        let step = usize::try_from(self.count).unwrap_or(usize::MAX);
         (first..range.end).step_by(step)
     }
 }
 
 impl fmt::Display for SweepPart {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(formatter, "{}/{}", self.number, self.of)
+        write!(formatter, "{}/{}", self.number, self.count)
     }
 }
 
@@ -61,10 +61,10 @@ impl FromStr for SweepPart {
 
     fn from_str(text: &str) -> Result<Self, ParseError> {
         let invalid = || ParseError::Part;
-        let (number, of) = text.split_once('/').ok_or_else(invalid)?;
+        let (number, count) = text.split_once('/').ok_or_else(invalid)?;
         let read = |text: &str| text.parse().map_err(|_| invalid());
-        let (number, of) = (read(number)?, read(of)?);
-        if (1..=of).contains(&number) { Ok(Self { number, of }) } else { Err(invalid()) }
+        let (number, count) = (read(number)?, read(count)?);
+        if (1..=count).contains(&number) { Ok(Self { number, count }) } else { Err(invalid()) }
     }
 }
 
@@ -76,14 +76,14 @@ mod tests {
     fn parses_ranges_and_parts() {
         assert_eq!("3..7".parse(), Ok(SeedRange { start: 3, end: 7 }));
         assert!("7..3".parse::<SeedRange>().is_err() && "7".parse::<SeedRange>().is_err());
-        assert_eq!("2/5".parse(), Ok(SweepPart { number: 2, of: 5 }));
+        assert_eq!("2/5".parse(), Ok(SweepPart { number: 2, count: 5 }));
         assert!("6/5".parse::<SweepPart>().is_err() && "0/5".parse::<SweepPart>().is_err());
     }
 
     #[test]
     fn parts_cover_a_range_without_overlap() {
         let range = SeedRange { start: 10, end: 33 };
-        let share = |number| SweepPart { number, of: 4 }.seeds(range);
+        let share = |number| SweepPart { number, count: 4 }.seeds(range);
         let mut seeds: Vec<u64> = (1..=4).flat_map(share).collect();
         seeds.sort_unstable();
         assert_eq!(seeds, SweepPart::WHOLE.seeds(range).collect::<Vec<_>>());

@@ -27,6 +27,7 @@ pub enum SummaryError {
 #[derive(Debug, Clone, PartialEq)]
 pub struct SweepSummary {
     title: String,
+    /// Hash of the scenario source, ignoring the seed. Stored under `text` in JSON records.
     digest: String,
     range: SeedRange,
     /// The JSON record of each seed.
@@ -163,7 +164,7 @@ impl SweepSummary {
         found
     }
 
-    /// Seed counts by line number and message.
+    /// The number of seeds that raised each warning, keyed by line number and message.
     fn remarks(&self) -> BTreeMap<(u64, String), u64> {
         let mut found = BTreeMap::new();
         for line in self.seeds.values() {
@@ -243,7 +244,7 @@ pub(super) mod tests {
     use crate::error::describe;
     use serde_json::json;
 
-    /// The line of a seed.
+    /// A minimal `sweep --json` record for one seed.
     pub(in crate::sweep) fn line(seed: u64, holds: bool) -> String {
         json!({
             "title": "t", "text": "a1", "range": [1, 5], "seed": seed, "holds": holds,
@@ -259,7 +260,7 @@ pub(super) mod tests {
         assert_eq!((summary.failing(), summary.missing()), (vec![4], vec![3]));
         assert!(summary.render().contains("2 of 3  expect lost = 0"), "{}", summary.render());
         assert!(
-            summary.render().contains("lost: least 1, median 2, most 4"),
+            summary.render().contains("lost: min 1, median 2, max 4"),
             "{}",
             summary.render()
         );
@@ -281,25 +282,25 @@ pub(super) mod tests {
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         assert_eq!((summary.failing(), summary.untested()), (vec![3], vec![2]));
         let shown = summary.render();
-        assert!(shown.contains("4 seeds, 2 held, 1 did not, 1 put some law to no test"), "{shown}");
-        assert!(shown.contains("0 of 2  expect fresh (2 not put to the test)"), "{shown}");
-        assert!(shown.contains("failing seeds: 3") && shown.contains("to no test: 2"), "{shown}");
+        assert!(shown.contains("4 seeds, 2 passed, 1 failed, 1 untested"), "{shown}");
+        assert!(shown.contains("0 of 2  expect fresh (2 untested)"), "{shown}");
+        assert!(shown.contains("failing seeds: 3") && shown.contains("untested invariant: 2"), "{shown}");
         assert!(shown.contains("3 of 4  expect lost = 0\n"), "{shown}");
     }
 
     #[test]
     fn truncated_run_is_undecided() {
         let truncated = line(3, true).replace(r#""holds":true"#, r#""holds":null"#);
-        let truncated = truncated.replacen('{', r#"{"truncated":"The run was cut.","#, 1);
+        let truncated = truncated.replacen('{', r#"{"truncated":"event limit reached","#, 1);
         let lines = [line(1, true), truncated];
         let summary = SweepSummary::from_lines(lines.iter().map(String::as_str)).unwrap();
         assert_eq!((summary.undecided(), summary.truncated()), (vec![3], vec![3]));
         assert!(summary.failing().is_empty() && !summary.all_passed());
         let shown = summary.render();
-        assert!(shown.contains("2 seeds, 1 held, 0 did not, 1 were not decided\n"), "{shown}");
-        assert!(shown.contains("1 were cut before their end: 3"), "{shown}");
-        assert!(shown.contains("seeds that were not decided: 3"), "{shown}");
-        assert!(shown.contains("1 of 2  expect lost = 0 (1 not decided)"), "{shown}");
+        assert!(shown.contains("2 seeds, 1 passed, 0 failed, 1 undecided\n"), "{shown}");
+        assert!(shown.contains("1 truncated: 3"), "{shown}");
+        assert!(shown.contains("undecided seeds: 3"), "{shown}");
+        assert!(shown.contains("1 of 2  expect lost = 0 (1 undecided)"), "{shown}");
     }
 
     #[test]
@@ -324,7 +325,7 @@ pub(super) mod tests {
 
     #[test]
     fn failure_before_truncation_counts() {
-        let truncated = line(3, false).replacen('{', r#"{"truncated":"The run was cut.","#, 1);
+        let truncated = line(3, false).replacen('{', r#"{"truncated":"event limit reached","#, 1);
         let open = serde_json::json!({
             "title": "t", "text": "a1", "range": [1, 5], "seed": 2, "holds": false,
             "verdicts": [{ "text": "expect linearizable", "holds": false, "outcome": OPEN }],

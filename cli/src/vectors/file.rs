@@ -49,7 +49,7 @@ impl VectorFile {
         self.vectors.iter().chain(has_checksum.then_some(&Value::Null)).collect()
     }
 
-    /// One input of [`oracle::answer`] per entry.
+    /// One input of [`oracle::check_vector`] per entry.
     #[must_use]
     pub fn requests(&self) -> Vec<String> {
         let request = |vector| json!({ "header": self.header, "vector": vector }).to_string();
@@ -61,7 +61,7 @@ impl VectorFile {
         self.grade(&self.requests().iter().map(|it| oracle::answer(it)).collect::<Vec<_>>())
     }
 
-    /// Counts the answers to [`Self::requests`]. Fails if no vector was recognized.
+    /// Tallies the responses to [`Self::requests`]. Fails if no vector was recognized.
     pub fn grade(&self, answers: &[String]) -> Result<VectorReport, VectorError> {
         let entries = self.entries();
         let mut count = VectorReport { vectors: self.vectors.len(), ..VectorReport::default() };
@@ -77,10 +77,10 @@ impl VectorFile {
             }
         }
         if unknown == entries.len() || answers.len() != entries.len() {
-            let why = answers.first().map_or("no answer", String::as_str);
+            let why = answers.first().map_or("no response", String::as_str);
             return Err(VectorError::Unrecognized {
                 path: self.path.clone(),
-                first_answer: why.into(),
+                first_response: why.into(),
             });
         }
         Ok(count)

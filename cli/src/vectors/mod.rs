@@ -17,8 +17,8 @@ pub enum VectorError {
     Json { path: PathBuf, source: serde_json::Error },
     #[error("{0}: expected `vectors` to be a non-empty array of objects")]
     NoVectors(PathBuf),
-    #[error("{path}: no vector was recognized ({first_answer})")]
-    Unrecognized { path: PathBuf, first_answer: String },
+    #[error("{path}: no vector was recognized ({first_response})")]
+    Unrecognized { path: PathBuf, first_response: String },
 }
 
 /// Arguments of `shardlab vectors`.

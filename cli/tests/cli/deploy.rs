@@ -19,26 +19,26 @@ expect   messages < 110
 const BINARY: &str = env!("CARGO_BIN_EXE_shardlab");
 const SEEDS: &str = "1..50";
 
-/// An empty folder with the scenario in it.
+/// Creates a fresh directory that contains only the scenario.
 fn folder(name: &str) -> PathBuf {
     let folder = crate::scratch().join("deploy").join(name);
     drop(std::fs::remove_dir_all(&folder));
-    fs::write(&folder.join("scenario.lab"), SCENARIO).expect("a scenario");
+    fs::write(&folder.join("scenario.lab"), SCENARIO).expect("the scenario is writable");
     folder
 }
 
 fn read_deploy_file(name: &str) -> String {
-    fs::read(&crate::root().join("deploy").join(name)).expect("a file to deploy")
+    fs::read(&crate::root().join("deploy").join(name)).expect("the deployment file exists")
 }
 
 /// Runs a program in a clean environment with `shardlab` on the path.
 fn shell(folder: &Path, program: &str, arguments: &[&str], variables: &[(&str, String)]) -> Output {
-    let bin_dir = Path::new(BINARY).parent().expect("a folder").display();
+    let bin_dir = Path::new(BINARY).parent().expect("the binary has a parent directory").display();
     let mut command = Command::new(program);
     command.args(arguments).current_dir(folder).env_clear();
     command.env("PATH", format!("{bin_dir}:/usr/local/bin:/usr/bin:/bin"));
     command.envs(variables.iter().map(|(name, value)| (name, value)));
-    command.output().expect("a shell")
+    command.output().expect("the program starts")
 }
 
 fn assert_success(output: &Output) {
@@ -51,7 +51,7 @@ fn shardlab(folder: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     (String::from_utf8_lossy(&output.stdout).into_owned(), output.status.code())
 }
 
-/// The files of the parts that a folder holds.
+/// The result files in a directory, one per sweep part.
 fn parts(folder: &Path) -> Vec<String> {
     let found = fs::expand(&[folder], &["jsonl"]).expect("result files").into_iter();
     found.map(|file| file.display().to_string()).collect()
@@ -90,7 +90,7 @@ fn pods_of_a_job_share_a_sweep() {
     let (folder, job) = (folder("job"), read_deploy_file("job.yaml"));
     let count = number_after(&job, "completions: ");
     let declared = number_after(&job, "SHARDLAB_PART_COUNT\n              value: \"");
-    assert_eq!(count, declared, "the Job hands over another count than it has completions");
+    assert_eq!(count, declared, "SHARDLAB_PART_COUNT must equal the Job's completions");
     let path = folder.display().to_string();
     let command = folded_block_after(&job, "- >-");
     let command = command.replace("/scenario/", &format!("{path}/"));
@@ -105,7 +105,7 @@ fn pods_of_a_job_share_a_sweep() {
     };
     (0..count).for_each(|index| assert_success(&pod(index, SEEDS)));
     assert_merge_matches_full_sweep(&folder, count as usize);
-    // Bad input keeps its exit code, so that the Job fails at once; so does an index too many.
+    // Invalid input and an out-of-range index both exit with 2, which fails the Job immediately.
     assert_eq!(pod(0, "9..1").status.code(), Some(2));
     assert_eq!(pod(count, SEEDS).status.code(), Some(2));
 }
@@ -115,7 +115,7 @@ fn slurm_array_supports_resubmission() {
     let (folder, script) = (folder("slurm"), read_deploy_file("array.sbatch"));
     let last = number_after(&script, "--array=0-");
     let count = number_after(&script, "SHARDLAB_PART_COUNT=");
-    assert_eq!(last + 1, count, "the script hands over another count than its array has");
+    assert_eq!(last + 1, count, "SHARDLAB_PART_COUNT must equal the array size");
     let path = crate::root().join("deploy/array.sbatch").display().to_string();
     let task = |id: u64, min: u64, max: u64, count: u64| {
         let variables = [("ID", id), ("MIN", min), ("MAX", max), ("COUNT", count), ("STEP", 1)];
@@ -138,11 +138,11 @@ fn slurm_array_supports_resubmission() {
     };
     (0..count).for_each(|id| task(id, 0, last, count));
     assert_merge_matches_full_sweep(&folder, count as usize);
-    // Two tasks were killed: one within a line, one before its first. Their seeds are missing.
+    // Simulate two killed tasks: one in the middle of a line, one before any output.
     let file = |id: u64| folder.join(format!("parts/part-{id}.jsonl"));
-    let half = fs::read(&file(3)).expect("a part");
-    fs::write(&file(3), &half[..half.len() / 2]).expect("half a part");
-    fs::write(&file(7), "").expect("an empty part");
+    let half = fs::read(&file(3)).expect("the result file exists");
+    fs::write(&file(3), &half[..half.len() / 2]).expect("the file is writable");
+    fs::write(&file(7), "").expect("the file is writable");
     let files = parts(&folder);
     let mut merge = vec!["merge"];
     merge.extend(files.iter().map(String::as_str));
@@ -177,7 +177,7 @@ fn jobs_of_a_matrix_share_a_sweep() {
 
 #[test]
 fn part_flag_overrides_environment_and_conflicts_fail() {
-    let folder = folder("asked");
+    let folder = folder("explicit-part");
     let sweep = ["sweep", "scenario.lab", "--seeds", SEEDS, "--json"];
     let four = [("CI_NODE_INDEX", "2".to_owned()), ("CI_NODE_TOTAL", "4".to_owned())];
     let lines = |output: &Output| output.stdout.iter().filter(|byte| **byte == b'\n').count();
@@ -185,7 +185,7 @@ fn part_flag_overrides_environment_and_conflicts_fail() {
     assert_eq!(lines(&detected), 12);
     let stderr = String::from_utf8_lossy(&detected.stderr);
     assert!(
-        stderr.contains("part 2/4 of the seeds, by CI_NODE_INDEX=2 CI_NODE_TOTAL=4"),
+        stderr.contains("part 2/4 of the seeds, selected by CI_NODE_INDEX=2 CI_NODE_TOTAL=4"),
         "{stderr}"
     );
     let explicit = shell(&folder, BINARY, &[&sweep[..], &["--part", "1/1"]].concat(), &four);

@@ -9,9 +9,9 @@ fn invalid_input_is_reported_with_its_cause() {
     for (args, expected) in [
         ("run missing", "cannot read missing: No such file"),
         ("run missing bad", "bad:1:1: error:"),
-        ("link --read x", "invalid link: "),
+        ("link --decode x", "invalid link: "),
         ("place --column 0", "found `0`"),
-        ("key bad --nodes 0", "--nodes"),
+        ("shard-key bad --nodes 0", "--nodes"),
         ("rebalance bad", "line 1: expected `group`, `shards` or `shard`, found `nonsense`"),
         ("interleavings bad", "at least two sessions"),
         ("sweep bad --seeds 9..1", "expected a non-empty range"),
@@ -22,10 +22,10 @@ fn invalid_input_is_reported_with_its_cause() {
         ("slt bad", "bad:1"),
         ("slt .", "no .test or .slt files in ."),
         ("tpch --scale 9", "found 9"),
-        ("tables bad", "cannot parse bad: line 1: expected `----`"),
+        ("raft-tests bad", "cannot parse bad: line 1: expected `----`"),
         ("vectors bad", "cannot parse bad: expected"),
         ("node --reads x", "found `x`"),
-        ("route ./missing", "cannot start ./missing: No such file"),
+        ("maelstrom ./missing", "cannot start ./missing: No such file"),
     ] {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shardlab"));
         let output = command.args(args.split(' ')).current_dir(&dir).output().unwrap();

@@ -9,13 +9,13 @@ use shardlab_cli::fs;
 use shardlab_test_scale::report_skipped;
 
 fn check(kind: &str, text: &str, budget: u64) -> Value {
-    serde_json::from_str(&oracle::judge(kind, text.as_bytes(), budget)).expect("an answer")
+    serde_json::from_str(&oracle::judge(kind, text.as_bytes(), budget)).expect("the report is JSON")
 }
 
 #[test]
 fn reports_minimal_counterexample() {
     let file = crate::root().join("tests/golden/histories/etcd.no.stale_read.log");
-    let stale = fs::read(&file).expect("our own");
+    let stale = fs::read(&file).expect("the golden file exists");
     // Irrelevant writes, which minimization must remove.
     let noise = |value: u32| {
         format!(
@@ -29,9 +29,10 @@ fn reports_minimal_counterexample() {
     }
     let report = check("etcd", &text, u64::MAX);
     assert_eq!(report["culprit"]["line"], 106);
+    // `smallest` is the minimal counterexample, and `told` is an operation's description.
     let smallest: Vec<&str> = report["smallest"]
         .as_array()
-        .expect("a list")
+        .expect("a JSON array")
         .iter()
         .filter_map(|it| it["told"].as_str())
         .collect();
@@ -41,9 +42,9 @@ fn reports_minimal_counterexample() {
 #[test]
 fn exhausted_budget_yields_unknown() {
     let text = fs::read(
-        &crate::root().join("tests/golden/histories/etcd.yes.lost_answer_took_effect_later.log"),
+        &crate::root().join("tests/golden/histories/etcd.yes.timed_out_write_takes_effect_later.log"),
     );
-    let text = text.expect("our own");
+    let text = text.expect("the golden file exists");
     assert_eq!(check("etcd", &text, 1)["verdict"], "unknown");
     assert_eq!(check("etcd", &text, u64::MAX)["verdict"], "linearizable");
 }
@@ -82,25 +83,25 @@ fn golden(name: &str) -> String {
 
 fn scratch(name: &str, content: &str) -> String {
     let file: PathBuf = crate::scratch().join("histories").join(name);
-    fs::write(&file, content).expect("written");
+    fs::write(&file, content).expect("the file is writable");
     file.display().to_string()
 }
 
 #[test]
 fn exit_status_reflects_verdict() {
-    let yes = golden("etcd.yes.lost_answer_took_effect_later.log");
+    let yes = golden("etcd.yes.timed_out_write_takes_effect_later.log");
     let no = golden("etcd.no.stale_read.log");
     assert_eq!(command(&["etcd", &yes]).0, Some(0));
-    let (code, printed) = command(&["etcd", &yes, &no, "--why"]);
+    let (code, printed) = command(&["etcd", &yes, &no, "--explain"]);
     assert_eq!(code, Some(1));
     assert!(
-        printed.contains("line 6: get 1 fits no order") && printed.contains("put 2"),
+        printed.contains("line 6: get 1 cannot be linearized") && printed.contains("put 2"),
         "{printed}"
     );
     assert_eq!(command(&["etcd", &no, "--expect", "no"]).0, Some(0));
     assert_eq!(command(&["etcd", &yes, &no, "--expect", "no"]).0, Some(1));
-    assert_eq!(command(&["etcd", &yes, "--budget", "1"]).0, Some(1), "unknown is no yes");
-    assert_eq!(command(&["etcd", &no, "--budget", "1", "--expect", "no"]).0, Some(1), "and no no");
+    assert_eq!(command(&["etcd", &yes, "--budget", "1"]).0, Some(1), "unknown must not count as valid");
+    assert_eq!(command(&["etcd", &no, "--budget", "1", "--expect", "no"]).0, Some(1), "unknown must not count as invalid");
     let (code, printed) = command(&["etcd", &yes, "--json"]);
     let line: Value = serde_json::from_str(&printed).expect("a line of JSON");
     assert_eq!((code, &line["operations"]), (Some(0), &Value::from(5)));
@@ -132,7 +133,7 @@ fn malformed_history_exits_2_with_location() {
         assert_eq!(code, Some(2), "{printed}");
         assert!(printed.contains(location), "{printed}");
     }
-    assert_eq!(command(&["spoken", &torn]).0, Some(2));
+    assert_eq!(command(&["unknown-format", &torn]).0, Some(2));
 }
 
 #[test]
@@ -153,8 +154,8 @@ fn finds_anomalies_in_elle_histories() {
         let kind = if file.starts_with("rw") { "elle-register" } else { "elle-append" };
         let path = folder.join(format!("{file}.json")).display().to_string();
         let (_, printed) = command(&[kind, &path, "--json"]);
-        let report: Value = serde_json::from_str(&printed).expect("an answer");
-        let found = report["anomalies"].as_array().expect("a list");
+        let report: Value = serde_json::from_str(&printed).expect("the report is JSON");
+        let found = report["anomalies"].as_array().expect("a JSON array");
         for name in expected {
             assert!(found.iter().any(|it| it["name"] == *name), "{file}: {printed}");
         }
@@ -167,6 +168,6 @@ fn closed_pipe_does_not_panic() {
     let (reader, writer) = std::io::pipe().expect("a pipe");
     drop(reader);
     let mut words = Command::new(env!("CARGO_BIN_EXE_shardlab"));
-    let output = words.arg("words").stdout(writer).output().expect("the binary runs");
+    let output = words.arg("keywords").stdout(writer).output().expect("the binary runs");
     assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
 }

@@ -1,15 +1,15 @@
-//! End-to-end tests of `shardlab node` and `shardlab route`.
+//! End-to-end tests of `shardlab node` and `shardlab maelstrom`.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
 
-/// The exit code of a short run, and what it printed.
+/// Runs `shardlab maelstrom` without partitions and returns its exit code and standard output.
 fn route(arguments: &str) -> (Option<i32>, String) {
-    let all = format!("route --rate 300 --cuts 0 {arguments}");
+    let all = format!("maelstrom --rate 300 --partition-interval 0 {arguments}");
     let output = Command::new(env!("CARGO_BIN_EXE_shardlab"))
         .args(all.split(' '))
         .output()
-        .expect("it runs");
+        .expect("the binary starts");
     (output.status.code(), String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -22,7 +22,7 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
                 assert_eq!(code, Some(0), "{stdout}");
             });
         }
-        // The clock is real, so a short run may have no stale read.
+        // Runs use wall-clock time and may not produce a stale read, so retry.
         let is_caught = |_| {
             let (code, stdout) = route(
                 "--seconds 2 --workload txn-list-append --keys 1 --nodes 5 --clients 20 -- --reads local",
@@ -36,14 +36,16 @@ fn transactions_through_the_log_are_strictly_serializable_and_local_reads_are_no
 #[test]
 fn migration_preserves_linearizability() {
     for strategy in ["catch-up", "on-demand"] {
-        // The clock is real: on a busy machine a short run may end before anything has moved.
+        // On a busy machine a short run may end before any shard moves, so retry with longer ones.
         let has_moved = |seconds| {
             let arguments = format!(
-                "--seconds {seconds} --nodes 4 --moves 0.1 --loss 1 -- --shards 4 --way {strategy} --snapshot 2000"
+                "--seconds {seconds} --nodes 4 --move-interval 0.1 --loss 1 -- --shards 4 \
+                 --strategy {strategy} --snapshot-bytes 2000"
             );
             let (code, stdout) = route(&arguments);
             assert!(stdout.lines().any(|line| line == "linearizable"), "{stdout}");
-            code == Some(0) && !stdout.contains(": 0 ")
+            // Require at least one successful operation.
+            code == Some(0) && !stdout.contains(": 0 ok")
         };
         assert!([3, 10, 30].into_iter().any(has_moved), "{strategy}");
     }
@@ -53,16 +55,16 @@ fn migration_preserves_linearizability() {
 fn sharded_store_rejects_single_op_transactions() {
     let mut node = Command::new(env!("CARGO_BIN_EXE_shardlab"));
     node.args(["node", "--shards", "4"]).stdin(Stdio::piped()).stdout(Stdio::piped());
-    let mut node = node.spawn().expect("it runs");
-    let mut input = node.stdin.take().expect("it listens");
+    let mut node = node.spawn().expect("the binary starts");
+    let mut input = node.stdin.take().expect("stdin is piped");
     for body in [
         r#""type": "init", "msg_id": 1, "node_id": "n1", "node_ids": ["n1"]"#,
         r#""type": "txn", "msg_id": 2, "txn": [["r", 1, null]]"#,
     ] {
-        writeln!(input, r#"{{"src": "c1", "dest": "n1", "body": {{{body}}}}}"#).expect("it reads");
+        writeln!(input, r#"{{"src": "c1", "dest": "n1", "body": {{{body}}}}}"#).expect("stdin is open");
     }
-    let mut lines = BufReader::new(node.stdout.take().expect("it speaks")).lines();
+    let mut lines = BufReader::new(node.stdout.take().expect("stdout is piped")).lines();
     let answer = lines.find(|it| it.as_ref().is_ok_and(|it| it.contains(r#""in_reply_to":2"#)));
     drop((node.kill(), node.wait()));
-    assert!(answer.expect("it answers").expect("it is a line").contains("no transactions"));
+    assert!(answer.expect("the node replies").unwrap().contains("transactions are not supported"));
 }

@@ -39,7 +39,7 @@ fn scenario_reference_is_up_to_date() {
          A scenario has one statement per line. The examples below are fragments; the\n\
          [tutorial](../tutorial.md) has complete scenarios.\n",
     );
-    for group in stdout(&["words"]).split("\n\n") {
+    for group in stdout(&["keywords"]).split("\n\n") {
         let (heading, keywords) = group.split_once('\n').expect("keywords follow a heading");
         markdown += &section(heading, keywords);
     }

@@ -7,13 +7,13 @@ use shardlab_cli::fs;
 use shardlab_cli::raft_tables::{TestFile, check, files};
 
 fn read(path: &Path) -> TestFile {
-    let text = fs::read(path).expect("it can be read");
+    let text = fs::read(path).expect("the file is readable");
     TestFile::parse(&text).unwrap_or_else(|problem| panic!("{}:{problem}", path.display()))
 }
 
 #[test]
 fn golden_files_pass() {
-    let files = files(&[crate::root().join("tests/golden/raft")]).expect("they are here");
+    let files = files(&[crate::root().join("tests/golden/raft")]).expect("golden files exist");
     let entries: usize = files.iter().map(|path| read(path).len()).sum();
     assert!(entries >= 18, "{entries}");
     for path in files {
@@ -28,10 +28,10 @@ fn etcd_files_pass_if_present() {
         // Bypasses the test harness's output capture.
         let folder = folder.display();
         let _ =
-            writeln!(std::io::stderr(), "{folder} is not there: only our own tables are checked");
+            writeln!(std::io::stderr(), "skipped etcd's test files: {folder} is missing");
         return;
     }
-    for path in files(&[folder]).expect("they are there") {
+    for path in files(&[folder]).expect("etcd's test files exist") {
         assert_eq!(check(&read(&path)), [], "{}", path.display());
     }
 }
@@ -39,26 +39,26 @@ fn etcd_files_pass_if_present() {
 #[test]
 fn detects_wrong_expected_output() {
     let golden = |name: &str| {
-        fs::read(&crate::root().join("tests/golden/raft").join(name)).expect("it is here")
+        fs::read(&crate::root().join("tests/golden/raft").join(name)).expect("the golden file exists")
     };
-    let wrong = |text: &str, right: &str, wrong: &str| {
+    let assert_detected = |text: &str, right: &str, wrong: &str| {
         assert!(text.contains(right), "{right}");
-        let table = TestFile::parse(&text.replacen(right, wrong, 1)).expect("a table");
+        let table = TestFile::parse(&text.replacen(right, wrong, 1)).expect("the file parses");
         let failures = check(&table);
         assert_eq!(failures.len(), 1, "{wrong}: {failures:#?}");
         assert!(failures[0].line > 1 || text.starts_with(right));
     };
     let majorities = golden("majorities.txt");
-    wrong(&majorities, "VotePending", "VoteWon");
-    wrong(&majorities, "VoteLost", "VotePending");
-    wrong(&majorities, "∞", "0");
-    wrong(&majorities, "\n7\n", "\n8\n");
-    wrong(&majorities, "xxx>      9    (id=1)", "xx>      9    (id=1)");
+    assert_detected(&majorities, "VotePending", "VoteWon");
+    assert_detected(&majorities, "VoteLost", "VotePending");
+    assert_detected(&majorities, "∞", "0");
+    assert_detected(&majorities, "\n7\n", "\n8\n");
+    assert_detected(&majorities, "xxx>      9    (id=1)", "xx>      9    (id=1)");
     let members = golden("members.txt");
-    wrong(&members, "removed all voters", "voters=()");
-    wrong(&members, "autoleave\n1:", "\n1:");
-    wrong(&members, "learners=(1)", "learners=(2)");
-    wrong(&members, "next=4", "next=5");
+    assert_detected(&members, "removed all voters", "voters=()");
+    assert_detected(&members, "autoleave\n1:", "\n1:");
+    assert_detected(&members, "learners=(1)", "learners=(2)");
+    assert_detected(&members, "next=4", "next=5");
 }
 
 #[test]
@@ -68,7 +68,7 @@ fn rejects_malformed_files() {
     {
         assert!(TestFile::parse(text).is_err(), "{text}");
     }
-    assert!(TestFile::parse("vote\n----\n----\nVoteWon\n").is_err(), "an answer without an end");
+    assert!(TestFile::parse("vote\n----\n----\nVoteWon\n").is_err(), "unterminated output");
     for text in [
         "vote cfg=(1,x) votes=(y,y)\n----\nVoteWon\n",
         "vote cfg=(1) votes=(maybe)\n----\nVoteWon\n",
@@ -79,9 +79,9 @@ fn rejects_malformed_files() {
         "simple\nx1\n----\nvoters=(1)\n",
         "simple\né\n----\nvoters=(1)\n",
         "leave-joint\nv1\n----\n",
-        "dance\n----\n",
+        "unknown-command\n----\n",
     ] {
-        let table = TestFile::parse(text).expect("a table");
+        let table = TestFile::parse(text).expect("the file parses");
         assert_eq!(check(&table).len(), 1, "{text}");
     }
 }

@@ -6,9 +6,10 @@ use shardlab_cli::fs;
 use shardlab_cli::vectors::{VectorError, VectorFile};
 
 fn golden() -> String {
-    fs::read(&crate::root().join("tests/golden/vectors/own.json")).expect("our own vectors")
+    fs::read(&crate::root().join("tests/golden/vectors/own.json")).expect("the golden file exists")
 }
 
+/// Returns the number of vectors and the failure messages.
 fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
     let file = VectorFile::parse(Path::new("some.json"), content)?;
     let count = file.check()?;
@@ -17,7 +18,7 @@ fn check(content: &str) -> Result<(usize, Vec<String>), VectorError> {
 
 #[test]
 fn golden_vectors_pass() {
-    let (vectors, failures) = check(&golden()).expect("a file of vectors");
+    let (vectors, failures) = check(&golden()).expect("a valid vector file");
     assert!(failures.is_empty(), "{failures:#?}");
     assert!(vectors >= 25, "{vectors}");
 }
@@ -53,7 +54,7 @@ fn detects_wrong_values() {
         ("6384BA69", "6384BA70"),
         ("0x31C3", "0x31C4"),
     ] {
-        let (_, failures) = check(&golden.replacen(right, wrong, 1)).expect("a file of vectors");
+        let (_, failures) = check(&golden.replacen(right, wrong, 1)).expect("a valid vector file");
         assert_eq!(failures.len(), 1, "{wrong}: {failures:#?}");
     }
 }
@@ -96,6 +97,6 @@ fn ketama_handles_extreme_weights() {
         check(&text).map(|(_, failures)| failures.len())
     };
     for memory in ["0", "1", "9223372036854775807", "18446744073709551615"] {
-        assert_eq!(ring(memory).unwrap(), 1, "{memory}: one wrong count, not a panic");
+        assert_eq!(ring(memory).unwrap(), 1, "weight {memory}: only the point count should mismatch");
     }
 }

@@ -5,7 +5,7 @@ use alloc::string::String;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize)]
 pub enum TimelineLane {
     Fault,
-    /// Trace annotations of machines.
+    /// Events emitted by protocol state machines, such as "became leader".
     Protocol,
     /// Client operations.
     Operation,
@@ -18,12 +18,16 @@ pub struct EventDescription {
     pub lane: TimelineLane,
     pub kind: &'static str,
     pub text: String,
+    /// A shorter text for the timeline marker.
+    pub marker_label: Option<String>,
+    /// The command that the event rejects, in scenario syntax. Used to find its source line.
+    pub rejected_command: Option<String>,
 }
 
 impl EventDescription {
     #[must_use]
     pub fn new(lane: TimelineLane, kind: &'static str, text: String) -> Self {
-        Self { lane, kind, text }
+        Self { lane, kind, text, marker_label: None, rejected_command: None }
     }
 }
 
@@ -31,7 +35,7 @@ impl EventDescription {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TimelineMarker {
     Hidden,
-    /// Labelled with the description alone.
+    /// Labelled with the `marker_label`, or else the description.
     Plain,
     /// Labelled with the node name and the description.
     WithNode,
@@ -39,6 +43,4 @@ pub enum TimelineMarker {
     Rejected,
     /// Shown only if a leader stepped down.
     IfWasLeader,
-    /// Labelled with the description up to its colon.
-    PrefixOnly,
 }

@@ -3,6 +3,8 @@
 use super::fixed::{exp2, log2};
 use super::{Duration, Rng};
 use crate::hash::tagged;
+use crate::rng::NORMAL_SCALE;
+use crate::time::MAX_COMPUTED_MICROS;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum DelayDistribution {
@@ -13,7 +15,7 @@ pub enum DelayDistribution {
         mean: Duration,
         deviation: Duration,
     },
-    /// Log-normal.
+    /// A long-tailed distribution; `longtail` in scenarios.
     Longtail {
         median: Duration,
         p99: Duration,
@@ -44,16 +46,17 @@ impl DelayDistribution {
         match *self {
             Self::Constant(_) | Self::Uniform(..) => self.median(),
             Self::Normal { mean, deviation } => {
-                let offset = i128::from(rng.normal()) * i128::from(deviation.0) / 65_536;
+                let offset = i128::from(rng.normal()) * i128::from(deviation.0) / i128::from(NORMAL_SCALE);
                 Duration((i128::from(mean.0) + offset).clamp(0, i128::from(u64::MAX)) as u64)
             }
             Self::Longtail { median, p99 } => {
-                // The 99th percentile of a normal variate is 2.326 deviations out.
+                // The 99th percentile of a normal variate is 2.326 standard deviations above the
+                // mean. Values are Q32.32 fixed point, and the factor is limited to 2^±20.
                 let log_ratio = log2(p99.0.max(1)).saturating_sub(log2(median.0.max(1)));
                 let power =
-                    i128::from(log_ratio) * i128::from(rng.normal()) * 1_000 / 2_326 / 65_536;
+                    i128::from(log_ratio) * i128::from(rng.normal()) * 1_000 / 2_326 / i128::from(NORMAL_SCALE);
                 let factor = exp2(power.clamp(-(20 << 32), 20 << 32) as i64);
-                Duration(((u128::from(median.0) * u128::from(factor)) >> 32).min(1 << 60) as u64)
+                Duration(((u128::from(median.0) * u128::from(factor)) >> 32).min(MAX_COMPUTED_MICROS) as u64)
             }
         }
     }

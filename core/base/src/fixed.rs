@@ -3,6 +3,8 @@
 
 /// 1.0 in Q32.32 format.
 pub const ONE: u64 = 1 << 32;
+/// ln 2 in Q32.32 format.
+const LN_2: u128 = 2_977_044_471;
 
 /// 2^(1/2), 2^(1/4), 2^(1/8), ... with 62 fractional bits.
 const ROOTS: [u64; 32] = roots();
@@ -33,7 +35,7 @@ const fn square_root(number: u128) -> u128 {
     low
 }
 
-/// The logarithm to base two of a whole number, in fixed point; 0 for 0.
+/// Base-2 logarithm of an integer in Q32.32 format; 0 for 0.
 #[must_use]
 pub fn log2(number: u64) -> u64 {
     if number == 0 {
@@ -66,6 +68,7 @@ pub fn exp2(power: i64) -> u64 {
             mantissa = ((u128::from(mantissa) * u128::from(root)) >> 62) as u64;
         }
     }
+    // Convert from 62 to 32 fractional bits while multiplying by 2^integer_part.
     match whole - 30 {
         shift @ 0..=63 => {
             mantissa.checked_shl(shift as u32).filter(|_| shift < 2).unwrap_or(u64::MAX)
@@ -81,7 +84,7 @@ pub fn exp2(power: i64) -> u64 {
 pub fn exponential(bits: u64) -> u64 {
     let below_one = (bits >> 11).max(1);
     let log = (53 << 32) - log2(below_one);
-    ((u128::from(log) * 2_977_044_471) >> 32) as u64
+    ((u128::from(log) * LN_2) >> 32) as u64
 }
 
 #[cfg(test)]
@@ -90,7 +93,7 @@ mod tests {
 
     fn assert_close(fixed: u64, expected: f64) {
         let got = fixed as f64 / ONE as f64;
-        assert!((got - expected).abs() <= expected.abs() * 1e-6 + 1e-8, "{got} is not {expected}");
+        assert!((got - expected).abs() <= expected.abs() * 1e-6 + 1e-8, "expected {expected}, found {got}");
     }
 
     #[test]

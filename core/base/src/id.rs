@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 pub struct NodeId(pub u32);
 
 impl NodeId {
-    /// Pseudo-node for global events, such as a partition or a caption.
+    /// Pseudo-node for events that belong to no node, such as a network partition.
     pub const WORLD: Self = Self(u32::MAX);
 
     #[must_use]

@@ -20,7 +20,7 @@ pub struct LayeredMap<V> {
 
 const RECENT_MAX: usize = 32;
 
-/// The word and the bit of a key in the filter.
+/// Returns the key's `(word index, bit mask)` in the Bloom filter.
 fn filter_bit(key: u64) -> (usize, u64) {
     let bits = mix(key);
     ((bits >> 62) as usize, 1 << (bits & 63))
@@ -121,7 +121,7 @@ mod tests {
             }
         }
         assert!(copies.iter().any(|(map, _)| map.recent.len() == RECENT_MAX));
-        // Resume every other clone, as after a seek.
+        // Update every other clone, as when the simulation resumes from a checkpoint.
         for (map, model) in copies.iter_mut().step_by(2) {
             map.insert(299, 1_000);
             model.insert(299, 1_000);

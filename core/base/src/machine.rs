@@ -47,15 +47,15 @@ pub trait Machine: Clone + Debug + Sized {
     fn new_disk(_config: &Self::Config) -> Self::Durable {
         Self::Durable::default()
     }
-    /// The disk after a wipe. Some protocols must tell it from a new one.
+    /// The disk after a wipe. Some protocols must distinguish it from a new one.
     fn wiped_disk(_config: &Self::Config) -> Self::Durable {
         Self::Durable::default()
     }
-    /// Damages something on the disk; false if there was nothing to damage.
+    /// Corrupts a random part of the durable state; returns false if there is nothing to corrupt.
     fn corrupt(durable: &mut Self::Durable, rng: &mut Rng) -> bool;
     /// Disk usage; called only if the disk has a size limit.
     fn disk_bytes(durable: &Self::Durable) -> u64;
-    /// How many bytes a message takes on the wire.
+    /// Wire size of a message.
     fn message_bytes(message: &Self::Message) -> u64;
     /// Number of entries in a message, for the per-entry CPU cost.
     fn message_entries(_message: &Self::Message) -> u64 {
@@ -66,7 +66,7 @@ pub trait Machine: Clone + Debug + Sized {
     fn abridged(_message: &Self::Message, _digest: u64) -> Option<Self::Message> {
         None
     }
-    /// How many bytes a write takes on the disk.
+    /// On-disk size of a write.
     fn write_bytes(write: &Self::Write) -> u64;
     /// Number of non-contiguous extents in a write; each pays the access latency.
     fn write_seeks(_write: &Self::Write) -> u32 {
@@ -138,7 +138,7 @@ pub enum Effect<M: Machine> {
     Halt,
 }
 
-/// A machine that embeds machine `N`; see `Context::within`.
+/// A machine that embeds machine `N`; see `Context::run_embedded`.
 pub trait Embeds<N: Machine>:
     Machine<Message: From<N::Message>, Timer: From<N::Timer>, Write: From<N::Write>>
 {
@@ -248,8 +248,8 @@ impl<'a, M: Machine> Context<'a, M> {
     }
 
     /// Records an event in the trace.
-    pub fn trace(&mut self, trace: impl Into<M::TraceEvent>) {
-        self.emit(Effect::Trace(trace.into()));
+    pub fn trace(&mut self, event: impl Into<M::TraceEvent>) {
+        self.emit(Effect::Trace(event.into()));
     }
 
     /// Stops the process.

@@ -13,9 +13,9 @@ pub enum MessageClass {
     Control,
     /// A vote request.
     Election,
-    /// A vote.
+    /// A positive response, such as a granted vote.
     Accept,
-    /// A refusal.
+    /// A negative response, such as a denied vote.
     Reject,
     /// A large piece of state, such as a snapshot.
     Bulk,
@@ -39,19 +39,19 @@ impl MessageClass {
         Self::Ack,
     ];
 
-    /// Name used in CSS and reports.
+    /// The CSS class that selects the message's shape; see `static/style/stage.css`.
     #[must_use]
     pub fn name(self) -> &'static str {
         match self {
-            Self::Request => "ask",
-            Self::Response => "tell",
+            Self::Request => "request",
+            Self::Response => "response",
             Self::Data => "data",
-            Self::Control => "rule",
-            Self::Election => "stand",
+            Self::Control => "control",
+            Self::Election => "election",
             Self::Accept => "yes",
             Self::Reject => "no",
             Self::Bulk => "block",
-            Self::Heartbeat => "pulse",
+            Self::Heartbeat => "heartbeat",
             Self::Ack => "ack",
         }
     }

@@ -35,9 +35,9 @@ pub struct NodeEntry {
 pub struct NodeTable {
     entries: Rc<Vec<NodeEntry>>,
     clusters: Rc<[Rc<str>]>,
-    /// Names for sets of nodes.
+    /// User-defined node groups, as `(group name, member names)`.
     groups: Rc<[(String, Vec<String>)]>,
-    /// Racks and regions with their members. Node and group names shadow these.
+    /// Racks and regions, as `(name, member names)`. Node and group names shadow these.
     locations: Rc<[(String, Vec<String>)]>,
 }
 
@@ -57,8 +57,8 @@ impl NodeTable {
     }
 
     #[must_use]
-    pub fn cluster_name(&self, cluster_name: usize) -> &str {
-        self.clusters.get(cluster_name).map_or("", |name| name)
+    pub fn cluster_name(&self, cluster: usize) -> &str {
+        self.clusters.get(cluster).map_or("", |name| name)
     }
 
     #[must_use]

@@ -203,7 +203,7 @@ mod tests {
         let forms = |noun| [0_usize, 1, 2].map(|count| pluralize(count, noun));
         assert_eq!(forms("key"), ["0 keys", "1 key", "2 keys"]);
         assert_eq!(forms("copy"), ["0 copies", "1 copy", "2 copies"]);
-        assert_eq!(forms("stretch"), ["0 stretches", "1 stretch", "2 stretches"]);
+        assert_eq!(forms("batch"), ["0 batches", "1 batch", "2 batches"]);
     }
 
     #[test]

@@ -3,6 +3,9 @@
 use super::hash::mix;
 use super::wide::mul_wide;
 
+/// Fixed-point scale of `Rng::normal`: one standard deviation.
+pub(crate) const NORMAL_SCALE: i64 = 65_536;
+
 /// SplitMix64 (Steele, Lea and Flood, 2014).
 ///
 /// Each node and link derives its own stream, so adding a node does not perturb the others.
@@ -40,14 +43,14 @@ impl Rng {
         per_million > 0 && self.below(1_000_000) < u64::from(per_million)
     }
 
-    /// Approximate standard normal variate, scaled by 65,536 (Irwin-Hall sum of twelve uniforms).
+    /// Approximate standard normal variate times `NORMAL_SCALE` (Irwin-Hall sum of 12 uniforms).
     pub fn normal(&mut self) -> i64 {
         let mut sum = 0;
         for _ in 0..3 {
             let bits = self.next_u64();
             sum += (bits & 0xffff) + (bits >> 16 & 0xffff) + (bits >> 32 & 0xffff) + (bits >> 48);
         }
-        sum as i64 - 6 * 65_536
+        sum as i64 - 6 * NORMAL_SCALE
     }
 }
 

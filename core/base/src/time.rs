@@ -4,7 +4,10 @@ use core::fmt;
 use core::ops::{Add, AddAssign, Sub};
 use serde::{Deserialize, Serialize};
 
-/// A moment, in microseconds since the run began.
+/// Cap on computed durations, which leaves headroom for adding several of them.
+pub const MAX_COMPUTED_MICROS: u128 = 1 << 60;
+
+/// An instant, in microseconds since the start of the simulation.
 #[derive(
     Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize,
 )]
@@ -17,7 +20,7 @@ pub struct Time(pub u64);
 pub struct Duration(pub u64);
 
 impl Time {
-    /// The earlier of two moments, either of which may be missing.
+    /// The minimum of two optional times, ignoring `None`.
     #[inline]
     #[must_use]
     pub fn earlier(one: Option<Self>, two: Option<Self>) -> Option<Self> {
@@ -28,7 +31,7 @@ impl Time {
     }
 
     pub const ZERO: Self = Self(0);
-    /// Later than every moment of any run.
+    /// Later than any time that a simulation reaches.
     pub const NEVER: Self = Self(u64::MAX);
 
     /// Time elapsed since `earlier`, saturating at zero.
@@ -66,7 +69,7 @@ impl Duration {
         // Avoid the slow 128-bit division in the common case.
         Self(match u32::try_from(bytes) {
             Ok(small) => u64::from(small) * 1_000_000 / rate,
-            Err(_) => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(1 << 60) as u64,
+            Err(_) => (u128::from(bytes) * 1_000_000 / u128::from(rate)).min(MAX_COMPUTED_MICROS) as u64,
         })
     }
 
@@ -74,7 +77,7 @@ impl Duration {
     pub fn scaled(self, percent: u32) -> Self {
         match percent {
             100 => self,
-            _ => Self((u128::from(self.0) * u128::from(percent) / 100).min(1 << 60) as u64),
+            _ => Self((u128::from(self.0) * u128::from(percent) / 100).min(MAX_COMPUTED_MICROS) as u64),
         }
     }
 }
@@ -106,7 +109,7 @@ impl Add for Duration {
     }
 }
 
-/// Writes microseconds in the unit that reads best: `850us`, `12.5ms`, `3s`.
+/// Formats microseconds in the largest unit that fits: `850us`, `12.5ms`, `3s`.
 fn write_micros(micros: u64, out: &mut fmt::Formatter<'_>) -> fmt::Result {
     let (unit, name) = match micros {
         0 => return out.write_str("0s"),

@@ -1,4 +1,4 @@
-//! Formats operations for display.
+//! Formats operations, given by their index in the history, for display.
 
 use super::history::{Access, History, Input, Output};
 use super::symbol::Symbol;
@@ -32,7 +32,8 @@ impl History {
         }
     }
 
-    /// Call and result together: `get 3`, `put 3`, `cas 1 to 2 differs`, `put 3 ?`.
+    /// Call and result together: `get 3`, `put 3`, `cas 1 to 2 mismatch`, or `put 3 ?` if the
+    /// outcome is unknown.
     #[must_use]
     pub fn format_operation(&self, operation: u32) -> String {
         self.format_operation_as(operation, KeyDisplay::Omit)
@@ -81,7 +82,7 @@ impl History {
                 format!("{call} {equals}{}", self.format_value(found))
             }
             (Input::Get, Output::FoundAt(version, found)) => {
-                format!("{call} {equals}{} at {version}", self.format_value(found))
+                format!("{call} {equals}{} at version {version}", self.format_value(found))
             }
             (Input::Transaction(_), Output::Found(found)) => self.format_value(found),
             (_, Output::Done) => call,
@@ -102,7 +103,7 @@ impl History {
             Input::Put(put) => format!("{verb} {}", value(put)),
             Input::Append(more) => format!("{verb} {}", value(more)),
             Input::Cas(from, to) => format!("{verb} {} to {}", value(from), value(to)),
-            Input::PutAt(version, put) => format!("{verb} {} at {version}", value(put)),
+            Input::PutAt(version, put) => format!("{verb} {} at version {version}", value(put)),
             Input::Transaction(text) => value(text),
         }
     }
@@ -113,22 +114,22 @@ impl History {
             Output::Done => String::from("done"),
             Output::Found(found) => format!("found {}", self.format_value(found)),
             Output::FoundAt(version, found) => {
-                format!("found {} at {version}", self.format_value(found))
+                format!("found {} at version {version}", self.format_value(found))
             }
-            Output::Mismatch => String::from("differs"),
-            Output::Failed => String::from("never happened"),
+            Output::Mismatch => String::from("mismatch"),
+            Output::Failed => String::from("failed"),
         }
     }
 
     /// For example `x, y` or `x, y and 7 more`.
     #[must_use]
-    pub fn format_keys(&self, format_keys: &[Symbol]) -> String {
+    pub fn format_keys(&self, key_list: &[Symbol]) -> String {
         const MAX_LISTED: usize = 3;
-        let named = if format_keys.len() > MAX_LISTED { MAX_LISTED - 1 } else { format_keys.len() };
+        let named = if key_list.len() > MAX_LISTED { MAX_LISTED - 1 } else { key_list.len() };
         let names: Vec<&str> =
-            format_keys[..named].iter().map(|key| self.symbols.display(*key)).collect();
+            key_list[..named].iter().map(|key| self.symbols.display(*key)).collect();
         let names = names.join(", ");
-        match format_keys.len() - named {
+        match key_list.len() - named {
             0 => names,
             more => format!("{names} and {more} more"),
         }

@@ -9,13 +9,13 @@ pub enum Input {
     Put(Symbol),
     Append(Symbol),
     Delete,
-    /// Compare-and-set: expected value, new value.
+    /// Compare-and-set.
     Cas(Symbol, Symbol),
-    /// Conditional put: expected version, new value.
+    /// A put that succeeds only if the key is at `version`.
     PutAt(u32, Symbol),
     /// A transaction's text, for display only.
     Transaction(Symbol),
-    /// An atomic batch: offset and length in `History::accesses`.
+    /// An atomic batch, as a range of `History::accesses`.
     Batch(u32, u32),
 }
 
@@ -42,7 +42,7 @@ pub enum Output {
     Failed,
 }
 
-/// Return time of an operation that never returned.
+/// Return time of an *open* operation: one that never returned, so its outcome is unknown.
 pub const OPEN: u32 = u32::MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

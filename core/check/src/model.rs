@@ -10,7 +10,7 @@ pub trait Model {
     type State: Clone + Eq;
 
     /// The initial state, given the key's initial value.
-    fn start(&self, start: Option<&str>) -> Self::State;
+    fn start(&self, initial_value: Option<&str>) -> Self::State;
 
     /// The successor state, or `None` if `output` is illegal in `state`.
     fn step(
@@ -45,8 +45,8 @@ fn value(symbols: &SymbolTable, symbol: Symbol) -> Option<String> {
 impl Model for KvEntry {
     type State = Option<String>;
 
-    fn start(&self, start: Option<&str>) -> Self::State {
-        start.map(String::from)
+    fn start(&self, initial_value: Option<&str>) -> Self::State {
+        initial_value.map(String::from)
     }
 
     fn step(
@@ -88,8 +88,8 @@ impl Model for KvEntry {
 impl Model for CasRegister {
     type State = Option<String>;
 
-    fn start(&self, start: Option<&str>) -> Self::State {
-        KvEntry.start(start)
+    fn start(&self, initial_value: Option<&str>) -> Self::State {
+        KvEntry.start(initial_value)
     }
 
     fn step(
@@ -110,8 +110,8 @@ impl Model for CasRegister {
 impl Model for Register {
     type State = Option<String>;
 
-    fn start(&self, start: Option<&str>) -> Self::State {
-        KvEntry.start(start)
+    fn start(&self, initial_value: Option<&str>) -> Self::State {
+        KvEntry.start(initial_value)
     }
 
     fn step(
@@ -130,10 +130,11 @@ impl Model for Register {
 }
 
 impl Model for VersionedEntry {
+    /// The version and the value.
     type State = (u32, Option<String>);
 
-    fn start(&self, start: Option<&str>) -> Self::State {
-        (0, start.map(String::from))
+    fn start(&self, initial_value: Option<&str>) -> Self::State {
+        (0, initial_value.map(String::from))
     }
 
     fn step(

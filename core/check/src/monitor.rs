@@ -14,15 +14,18 @@ pub enum TemporalOperator {
     Eventually(Option<Duration>),
 }
 
+/// A point in a run: the time and sequence number of a trace event.
+type TracePosition = (Time, u32);
+
 /// Tracks one predicate through a run.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PropertyMonitor {
     operator: TemporalOperator,
     holds_now: bool,
     observed: bool,
-    first_true: Option<(Time, u32)>,
-    first_false: Option<(Time, u32)>,
-    since: (Time, u32),
+    first_true: Option<TracePosition>,
+    first_false: Option<TracePosition>,
+    since: TracePosition,
     last_fault: Time,
 }
 
@@ -83,8 +86,8 @@ impl PropertyMonitor {
 
     /// The verdict, if already decided. Always `Some` once the run has ended.
     #[must_use]
-    pub fn decision(&self, ended: Option<(Time, u32)>) -> Option<Decision> {
-        let decided = |holds: bool, (at, seq): (Time, u32)| Some(Decision { holds, at, seq });
+    pub fn decision(&self, ended: Option<TracePosition>) -> Option<Decision> {
+        let decided = |holds: bool, (at, seq): TracePosition| Some(Decision { holds, at, seq });
         match self.operator {
             TemporalOperator::AtEnd => ended.and_then(|end| decided(self.holds_now, end)),
             TemporalOperator::Always => match self.first_false {
@@ -111,6 +114,7 @@ impl PropertyMonitor {
 mod tests {
     use super::*;
 
+    /// The final verdict for samples of (time, predicate value).
     fn evaluate(operator: TemporalOperator, samples: &[(u64, bool)], fault: u64) -> bool {
         let mut monitor = PropertyMonitor::new(operator);
         monitor.record_fault(Time(fault));

@@ -44,7 +44,8 @@ impl HistoryRecorder {
         self.history.symbols.intern(text)
     }
 
-    /// Records a call and returns the operation's index.
+    /// Records a call and returns the operation's index. `call_ref` locates the call in its source:
+    /// a trace event or an input line.
     pub fn call(
         &mut self,
         client: &str,
@@ -242,20 +243,20 @@ impl fmt::Display for HistoryError {
             Self::CallPending(client, since) => {
                 write!(
                     f,
-                    "client {client} calls again before its call of line {since} has returned"
+                    "client {client} already has a pending call from line {since}"
                 )
             }
             Self::NoPendingCall(client) => {
                 write!(
                     f,
-                    "client {client} is answered without an open call: a second return, or one without a call"
+                    "client {client} has a return without a pending call"
                 )
             }
             Self::OutputMismatch(client, input) => {
-                write!(f, "the answer does not fit what client {client} asked for: {input}")
+                write!(f, "invalid result for the pending `{input}` of client {client}")
             }
             Self::TooManyOperations => {
-                f.write_str(&format!("more than {MAX_OPERATIONS} operations"))
+                f.write_str(&format!("history exceeds {MAX_OPERATIONS} operations"))
             }
         }
     }

@@ -13,7 +13,9 @@ pub const ABSENT: Symbol = Symbol(0);
 
 #[derive(Clone, Debug)]
 pub struct SymbolTable {
+    /// All interned strings, concatenated.
     text: String,
+    /// Each symbol's end offset in `text`.
     ends: Vec<u32>,
     /// Open addressing: symbol plus one, or 0 if free. The length is a power of two.
     table: Vec<u32>,

@@ -32,6 +32,8 @@ pub struct DecodedField {
     pub bits: u32,
     pub value: u128,
     pub description: String,
+    /// False if a fixed field, such as a sign bit, does not have its required value.
+    pub is_valid: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -49,14 +51,14 @@ impl IdDecodeError {
     #[must_use]
     pub const fn message(self) -> &'static str {
         match self {
-            Self::Empty => "There is no id.",
-            Self::TooLong => "An id has at most 45 letters.",
+            Self::Empty => "expected an ID, found empty input",
+            Self::TooLong => "expected an ID of at most 45 characters",
             Self::UlidOverflow => {
-                "This would be a ULID of more than 128 bits: the largest begins with 7."
+                "expected a ULID of at most 128 bits; the first character must be 0 to 7"
             }
-            Self::IntegerOverflow => "This number has more than 64 bits.",
+            Self::IntegerOverflow => "expected an integer of at most 64 bits",
             Self::Unknown => {
-                "This is no id that I know: neither a whole number, nor a UUID, nor a ULID."
+                "expected an unsigned integer, a UUID or a ULID"
             }
         }
     }
@@ -64,6 +66,13 @@ impl IdDecodeError {
 
 /// Length of a UUID in URN form.
 const MAX_TEXT_LEN: usize = 45;
+const ULID_LEN: usize = 26;
+const UNHYPHENATED_UUID_LEN: usize = 32;
+/// The variant bits of an RFC 9562 UUID.
+const RFC_VARIANT: u8 = 0b10;
+/// The Unix epoch, in 100 ns ticks since 1582-10-15.
+const UNIX_EPOCH_TICKS: u64 = 0x01b2_1dd2_1381_4000;
+const TICKS_PER_MILLI: u64 = 10_000;
 
 /// From Twitter's epoch to the start of 2038.
 const PLAUSIBLE_TIMES: core::ops::Range<u64> = super::snowflake::TWITTER_EPOCH..2_145_916_800_000;
@@ -78,7 +87,7 @@ pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
         return Err(IdDecodeError::TooLong);
     }
     let mut found = Vec::new();
-    if text.bytes().all(|byte| byte.is_ascii_digit()) && text.len() != 26 && text.len() != 32 {
+    if text.bytes().all(|byte| byte.is_ascii_digit()) && text.len() != ULID_LEN && text.len() != UNHYPHENATED_UUID_LEN {
         let Ok(number) = text.parse::<u64>() else { return Err(IdDecodeError::IntegerOverflow) };
         for kind in [
             IdScheme::Snowflake,
@@ -91,7 +100,7 @@ pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
         }
         // Drop schemes whose sign or reserved bits are set.
         found.retain(|decoded| {
-            decoded.parts.iter().all(|part| part.description != INVALID_FIXED_BITS)
+            decoded.parts.iter().all(|part| part.is_valid)
         });
     } else if let Some(id) = uuid::parse(text) {
         found.push(decode_uuid(id));
@@ -113,8 +122,6 @@ pub fn decode(text: &str) -> Result<Vec<DecodedId>, IdDecodeError> {
     Ok(likely)
 }
 
-/// Description of a fixed field with an unexpected value.
-const INVALID_FIXED_BITS: &str = "not as it must be";
 
 #[must_use]
 pub fn decode_as(kind: IdScheme, id: u128) -> DecodedId {
@@ -141,7 +148,7 @@ pub fn decode_as(kind: IdScheme, id: u128) -> DecodedId {
         id,
         timestamp,
         node_id: kind.node_id(id),
-        likely: likely && parts.iter().all(|part| part.description != INVALID_FIXED_BITS),
+        likely: likely && parts.iter().all(|part| part.is_valid),
         parts,
     }
 }
@@ -149,18 +156,18 @@ pub fn decode_as(kind: IdScheme, id: u128) -> DecodedId {
 fn decode_uuid(id: u128) -> DecodedId {
     let (version, variant) = ((id >> 76) as u8 & 15, (id >> 62) as u8 & 3);
     match (version, variant) {
-        (4, 2) => decode_as(IdScheme::Uuid4, id),
-        (7, 2) => decode_as(IdScheme::Uuid7, id),
+        (4, RFC_VARIANT) => decode_as(IdScheme::Uuid4, id),
+        (7, RFC_VARIANT) => decode_as(IdScheme::Uuid7, id),
         _ => {
             let name = match (id, version, variant) {
-                (0, ..) => String::from("the nil uuid"),
-                (u128::MAX, ..) => String::from("the max uuid"),
-                (_, 1..=8, 2) => format!("uuidv{version}"),
-                _ => String::from("128 bits"),
+                (0, ..) => String::from("nil UUID"),
+                (u128::MAX, ..) => String::from("max UUID"),
+                (_, 1..=8, RFC_VARIANT) => format!("uuidv{version}"),
+                _ => String::from("128-bit value"),
             };
-            let likely = id == 0 || id == u128::MAX || matches!((version, variant), (1..=8, 2));
+            let likely = id == 0 || id == u128::MAX || matches!((version, variant), (1..=8, RFC_VARIANT));
             let timestamp = match (version, variant) {
-                (1 | 6, 2) => gregorian_timestamp(id, version),
+                (1 | 6, RFC_VARIANT) => gregorian_timestamp(id, version),
                 _ => None,
             };
             let parts = decode_fields(uuid::GENERIC_FIELDS, id);
@@ -177,7 +184,7 @@ fn gregorian_timestamp(id: u128, version: u8) -> Option<u64> {
         1 => low << 48 | middle << 32 | high,
         _ => high << 28 | middle << 12 | low,
     };
-    Some(ticks.checked_sub(0x01b2_1dd2_1381_4000)? / 10_000)
+    Some(ticks.checked_sub(UNIX_EPOCH_TICKS)? / TICKS_PER_MILLI)
 }
 
 fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
@@ -190,6 +197,10 @@ fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
                 bits: field.bits,
                 value,
                 description: describe_field(field, value),
+                is_valid: match field.role {
+                    FieldRole::Fixed(required) => u128::from(required) == value,
+                    _ => true,
+                },
             };
             offset += field.bits;
             part
@@ -199,8 +210,8 @@ fn decode_fields(fields: &[BitField], id: u128) -> Vec<DecodedField> {
 
 fn describe_field(field: BitField, value: u128) -> String {
     match field.role {
-        FieldRole::Fixed(bits) if u128::from(bits) != value => String::from(INVALID_FIXED_BITS),
-        FieldRole::Fixed(_) => String::from("always so"),
+        FieldRole::Fixed(bits) if u128::from(bits) != value => String::from("invalid"),
+        FieldRole::Fixed(_) => String::from("constant"),
         FieldRole::Time(epoch) => civil::format_timestamp(epoch.saturating_add(value as u64)),
         FieldRole::Node | FieldRole::Sequence | FieldRole::TypeTag => format!("number {value}"),
         FieldRole::Random => format!("{value:0width$x}", width = field.bits.div_ceil(4) as usize),
@@ -227,7 +238,7 @@ mod tests {
         assert_eq!(
             fields,
             [
-                ("sign", 0, 1, 0, "always so"),
+                ("sign", 0, 1, 0, "constant"),
                 ("time", 1, 41, 367_597_485_448, "2022-06-28T16:07:40.105Z"),
                 ("datacenter", 42, 5, 11, "number 11"),
                 ("worker", 47, 5, 26, "number 26"),
@@ -263,7 +274,7 @@ mod tests {
         assert_eq!((one.name.as_str(), one.timestamp), ("uuidv1", Some(1_645_557_742_000)));
         let six = first("1ec9414c-232a-6b00-b3c8-9f6bdeced846");
         assert_eq!((six.name.as_str(), six.timestamp), ("uuidv6", Some(1_645_557_742_000)));
-        assert_eq!(first("00000000-0000-0000-0000-000000000000").name, "the nil uuid");
+        assert_eq!(first("00000000-0000-0000-0000-000000000000").name, "nil UUID");
     }
 
     #[test]
@@ -279,7 +290,7 @@ mod tests {
             ("\u{0}", IdDecodeError::Unknown),
         ] {
             assert_eq!(decode(text), Err(error), "{text}");
-            assert!(error.message().ends_with('.'));
+            assert!(error.message().starts_with("expected "));
         }
         assert_eq!(decode(&"9".repeat(1_000_000)), Err(IdDecodeError::TooLong));
         assert_eq!(decode(&"é".repeat(500_000)), Err(IdDecodeError::TooLong));

@@ -19,9 +19,9 @@ pub enum ClockRegressionPolicy {
 impl ClockRegressionPolicy {
     /// Each policy with its scenario keyword and description.
     pub const ALL: [(Self, &'static str, &'static str); 3] = [
-        (Self::Refuse, "refuse", "no id while a clock shows less than it did"),
-        (Self::Wait, "wait", "ids wait until a clock that went back has caught up"),
-        (Self::Trust, "trust", "a clock that went back is believed"),
+        (Self::Refuse, "refuse", "reject requests until a regressed clock catches up"),
+        (Self::Wait, "wait", "defer requests until a regressed clock catches up"),
+        (Self::Trust, "trust", "use a regressed clock anyway, risking duplicate IDs"),
     ];
 }
 
@@ -39,9 +39,10 @@ pub enum GenerateError {
     Node,
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(GenerateError {
-    0 ClockRegression(a),
-    1 Wait(a),
+    0 ClockRegression(millis),
+    1 Wait(unix_millis),
     2 Full,
     3 Time,
     4 Node,
@@ -233,7 +234,7 @@ mod tests {
         );
         assert_eq!(generate(ClockRegressionPolicy::Wait).1, Err(GenerateError::Wait(NOW + 7)));
         let (first, again) = generate(ClockRegressionPolicy::Trust);
-        assert_eq!(first, again, "the same id twice");
+        assert_eq!(first, again, "trusting a regressed clock should produce a duplicate");
     }
 
     #[test]

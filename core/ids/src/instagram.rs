@@ -1,7 +1,7 @@
 //! Instagram's IDs: timestamp, logical shard and per-shard sequence.
 //!
 //! The published function wraps the sequence modulo 1,024 regardless of the clock. Here, the
-//! 1,025th ID in a millisecond waits for the next one.
+//! 1,025th ID in a millisecond waits for the next millisecond.
 
 use super::layout::{BitField, FieldRole};
 

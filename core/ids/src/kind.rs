@@ -53,14 +53,14 @@ impl IdScheme {
     #[must_use]
     pub const fn description(self) -> &'static str {
         match self {
-            Self::Increment => "each shard counts for itself",
-            Self::Uuid4 => "122 bits of chance",
-            Self::Uuid7 => "48 bits of time, then chance",
-            Self::Ulid => "48 bits of time, then chance, in 26 letters",
-            Self::Snowflake => "41 bits of time, 10 of machine, 12 of sequence",
-            Self::Discord => "42 bits of time, 10 of machine, 12 of sequence",
-            Self::Instagram => "41 bits of time, 13 of shard, 10 of sequence",
-            Self::Composite => "16 bits of shard, 10 of type, 36 of count",
+            Self::Increment => "an independent counter on each shard",
+            Self::Uuid4 => "122 random bits",
+            Self::Uuid7 => "48-bit timestamp, 74 random bits",
+            Self::Ulid => "48-bit timestamp, 80 random bits, as 26 Base32 characters",
+            Self::Snowflake => "41-bit timestamp, 10-bit machine ID, 12-bit sequence",
+            Self::Discord => "42-bit timestamp, 10-bit machine ID, 12-bit sequence",
+            Self::Instagram => "41-bit timestamp, 13-bit shard ID, 10-bit sequence",
+            Self::Composite => "16-bit shard ID, 10-bit type, 36-bit counter",
         }
     }
 

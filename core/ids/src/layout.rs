@@ -2,8 +2,9 @@
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum FieldRole {
+    /// Always has this value, like a sign bit or a UUID version.
     Fixed(u64),
-    /// Milliseconds since this epoch, which is in Unix milliseconds.
+    /// Milliseconds since `epoch`, which is in Unix milliseconds.
     Time(u64),
     /// Node, machine or shard number.
     Node,
@@ -116,7 +117,7 @@ mod tests {
         let fields = [
             BitField::new("time", 8, FieldRole::Time(0)),
             BitField::new("high", 4, FieldRole::Random),
-            BitField::new("mark", 2, FieldRole::Fixed(2)),
+            BitField::new("variant", 2, FieldRole::Fixed(2)),
             BitField::new("low", 6, FieldRole::Random),
         ];
         let parts = IdComponents { time: 0x12, random: 0b10_1100_0111, ..IdComponents::default() };

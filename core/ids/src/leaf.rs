@@ -24,6 +24,7 @@ pub struct LeafPages {
     len: u64,
     splits: u64,
     rightmost_inserts: u64,
+    /// Distinct leaves touched per window of `WINDOW_INSERTS` inserts, summed over all windows.
     touches: u64,
     /// `touches` at the end of the last complete window.
     full_window_touches: u64,
@@ -193,7 +194,7 @@ mod tests {
             }
             let all: Vec<u128> =
                 leaves.leaves.values().flat_map(|leaf| leaf.keys.iter().copied()).collect();
-            assert!(all.iter().eq(known.iter()), "page {page_capacity}");
+            assert!(all.iter().eq(known.iter()), "page capacity {page_capacity}");
             assert!(leaves.leaves.iter().all(|(low, leaf)| {
                 leaf.keys.len() <= page_capacity.max(2) && leaf.keys.iter().all(|key| key >= low)
             }));

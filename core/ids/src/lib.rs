@@ -18,7 +18,7 @@
 //! use shardlab_ids::{IdScheme, decode};
 //!
 //! let candidates = decode("01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
-//! assert_eq!(candidates[0].kind, Some(IdScheme::Ulid));
+//! assert_eq!(candidates[0].scheme, Some(IdScheme::Ulid));
 //! ```
 #![no_std]
 

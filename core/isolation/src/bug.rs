@@ -27,6 +27,7 @@ pub enum Bug {
     RowSnapshots = 10,
 }
 
+/// A bit set of enabled bugs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Bugs(u16);
 

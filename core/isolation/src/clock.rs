@@ -1,6 +1,6 @@
 //! Commit timestamps.
 //!
-//! By default a timestamp oracle counts commits. Calling `observe` turns it into a hybrid logical
+//! By default a timestamp oracle counts commits. Calling `observe` makes it a hybrid logical
 //! clock (Kulkarni et al., 2014): the high bits hold the largest wall time seen, the low bits count
 //! commits since. Timestamps stay monotonic when the wall clock steps back.
 

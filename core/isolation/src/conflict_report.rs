@@ -92,6 +92,7 @@ impl StatementJournal {
         })
     }
 
+    /// `statements` are those of `id` and `other`; nothing is reported unless both are known.
     fn add_report(
         &mut self,
         id: TransactionId,
@@ -135,7 +136,7 @@ impl Engine {
         );
     }
 
-    /// Reports the shortest wait-for cycle from `id` through one of `others`.
+    /// Reports the shortest wait-for cycle from `id` through one of `blockers`.
     pub(super) fn explain_deadlock(&mut self, id: TransactionId, others: &[TransactionId]) {
         if self.journal.is_none() {
             return;

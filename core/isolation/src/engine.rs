@@ -45,7 +45,7 @@ pub struct Engine {
     pub(super) aborted_waiters: Vec<(TransactionId, TxnError)>,
     pub(super) deadlock_policy: DeadlockPolicy,
     pub(super) journal: Option<StatementJournal>,
-    /// Versions that were replaced up to this timestamp may be gone.
+    /// Versions superseded at or before this timestamp may have been garbage-collected.
     pub(super) gc_watermark: u64,
     pub(super) access_log: AccessLog,
     pub(super) bugs: Bugs,
@@ -85,7 +85,7 @@ impl Engine {
         id
     }
 
-    /// Begins the next transaction of a session. `last` matters only to `Bug::ReusedTimestamp`.
+    /// Begins the next transaction of a session. `previous` matters only to `Bug::ReusedTimestamp`.
     pub fn begin_after(&mut self, last: TransactionId, level: IsolationLevel) -> TransactionId {
         let id = self.begin(level);
         let last = &self.transactions[last.index()];
@@ -283,7 +283,7 @@ impl Engine {
         StatementStatus::Failed(failure)
     }
 
-    /// Blocks on `other`, which has held the row since version `since`, unless that would deadlock.
+    /// Blocks on `other`, the row's holder since version `held_since`, unless that would deadlock.
     pub(super) fn wait(
         &mut self,
         id: TransactionId,

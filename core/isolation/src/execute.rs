@@ -160,6 +160,7 @@ impl Engine {
         });
         let Some(newest) = newest else { return Ok(()) };
         let current = newest.value;
+        // `None` only locks the row; `Some(None)` writes a tombstone.
         let (filter, value) = match running.statement {
             Statement::Read(_) | Statement::Insert(..) => return Ok(()),
             Statement::Lock(filter, _) => (filter, None),

@@ -88,7 +88,7 @@ impl Engine {
         self.last_version_id += 1;
         let version = Version { value: Some(new), writer: id, id: self.last_version_id };
         let count = self.rows.update_at(position, |row| {
-            // Versions older than a frozen one are dead.
+            // A frozen version is visible to every snapshot, so all older ones are dead.
             let frozen = row.versions.iter().rposition(|it| self.transactions.is_frozen(it.writer));
             if let Some(frozen) = frozen.filter(|frozen| *frozen > 0) {
                 self.pruned_versions += row.versions.drain(..frozen).count();
@@ -96,6 +96,7 @@ impl Engine {
             row.versions.push(version);
             row.versions.len()
         });
+        // Two versions fit inline, and the next update prunes the older one.
         if count > 2 {
             self.gc_candidates.push(row_id);
         }

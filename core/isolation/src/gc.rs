@@ -6,7 +6,7 @@ use super::row::Version;
 use super::transaction::TxnState;
 use alloc::vec::Vec;
 
-/// Added to the pruning threshold so that small tables are left alone.
+/// Added to the pruning threshold so that small tables are not pruned on every commit.
 const PRUNE_SLACK: usize = 16;
 
 impl Engine {
@@ -22,7 +22,8 @@ impl Engine {
         active.filter_map(|(id, it)| Some((it.snapshot?, id))).min()
     }
 
-    /// The open transaction with the oldest snapshot, which holds the watermark, and those that have committed above it.
+    /// The active transaction whose snapshot holds back the GC watermark, and the transactions that
+    /// committed after that snapshot.
     #[must_use]
     pub fn watermark(&self) -> Option<(TransactionId, Vec<TransactionId>)> {
         let (snapshot, holder) = self.oldest_snapshot()?;

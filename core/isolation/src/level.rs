@@ -35,7 +35,7 @@ pub enum IsolationLevel {
     MySqlReadUncommitted = 7,
     /// MySQL: a snapshot for each read.
     MySqlReadCommitted = 8,
-    /// MySQL: one snapshot for all reads, and none for writes.
+    /// MySQL: one snapshot for all reads; writes see the latest versions.
     MySqlRepeatableRead = 9,
     /// MySQL: every read locks.
     MySqlSerializable = 10,
@@ -56,7 +56,7 @@ pub enum IsolationLevel {
     OracleSerializable = 18,
     /// TiDB: a snapshot for each read.
     TiDbReadCommitted = 19,
-    /// TiDB: one snapshot for all reads, and none for writes.
+    /// TiDB: one snapshot for all reads; writes see the latest versions.
     TiDbRepeatableRead = 20,
     /// FoundationDB: optimistic concurrency control with read validation.
     Optimistic = 21,
@@ -128,7 +128,7 @@ pub(super) struct IsolationRules {
     pub(super) validates_reads: bool,
     /// A lock conflict aborts the requester.
     pub(super) no_wait: bool,
-    /// Reads see later commits, but writing a row that those changed aborts.
+    /// Reads see commits made after the first statement, but writing a row they changed aborts.
     pub(super) first_writer_wins: bool,
 }
 
@@ -144,15 +144,13 @@ impl IsolationLevel {
     }
 
     pub(super) fn rules(self) -> IsolationRules {
-        let (uses_update_locks, innodb_locking, validates_reads, no_wait) =
-            (false, false, false, false);
         let base = |read_policy, write_policy| IsolationRules {
             read_policy,
             write_policy,
-            uses_update_locks,
-            innodb_locking,
-            validates_reads,
-            no_wait,
+            uses_update_locks: false,
+            innodb_locking: false,
+            validates_reads: false,
+            no_wait: false,
             first_writer_wins: false,
         };
         let memgraph = |read_policy| IsolationRules {

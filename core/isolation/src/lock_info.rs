@@ -16,7 +16,7 @@ pub struct LockInfo {
 }
 
 impl Engine {
-    /// All locks. Where there is no lock table, a version that is not committed is the lock on its row.
+    /// All locks. At levels without a lock table, an uncommitted version counts as a row lock.
     #[must_use]
     pub fn list_locks(&self) -> Vec<LockInfo> {
         let mut locks: Vec<LockInfo> = self.locks.all().collect();

@@ -68,9 +68,8 @@ impl LockTable {
     fn blockers(&self, index: usize) -> Vec<TransactionId> {
         let LockRequest { txn, target, mode, strict_fifo, .. } = self.0[index];
         let is_blocked_by_requester = |waiting: &LockRequest| {
-            let own = self.0.iter().filter(|it| it.granted && it.txn == txn);
-            own.into_iter()
-                .any(|own| conflicts((own.target, own.mode), (waiting.target, waiting.mode)))
+            let mut granted = self.0.iter().filter(|it| it.granted && it.txn == txn);
+            granted.any(|lock| conflicts((lock.target, lock.mode), (waiting.target, waiting.mode)))
         };
         // The gap has already been scanned, so its lock does not queue behind pending inserts.
         let is_gap = matches!(target, LockTarget::Gap(..));
@@ -179,7 +178,7 @@ mod tests {
         assert_eq!(
             locks.acquire(three, (LockTarget::Row(1), LockMode::Shared), false),
             [two],
-            "it would have to starve"
+            "a later reader must not starve the queued writer"
         );
         locks.release_all(one);
         assert!(locks.waits_for(two).is_empty());

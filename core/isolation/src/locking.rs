@@ -7,7 +7,7 @@ use super::row::Version;
 use super::statement::read_filter;
 use super::transaction::ActiveStatement;
 use super::{
-    DeadlockPolicy, Filter, Key, Statement, StatementOutput, StatementStatus, TransactionId,
+    DeadlockPolicy, Filter, Key, KeySet, Statement, StatementOutput, StatementStatus, TransactionId,
     TxnError, Value, WaitPolicy,
 };
 use alloc::vec::Vec;
@@ -67,7 +67,7 @@ impl Engine {
         id: TransactionId,
         mut running: ActiveStatement,
     ) -> StatementStatus {
-        // The awaited row is gone if its inserter rolled back.
+        // The awaited row no longer exists if its inserter rolled back.
         let current_key = self.transactions[id.index()].current_key;
         if !matches!(running.statement, Statement::Insert(..))
             && !self.rows.contains_key(&(current_key, 0))
@@ -142,7 +142,7 @@ impl Engine {
         keys.take_while(|key| *key <= last).find(|key| filter.covers_key(*key))
     }
 
-    /// The gap containing `key`, or the gap before it if the row exists.
+    /// Exclusive bounds of the gap containing `key`, or the gap before it if the row exists.
     fn gap(&self, key: Key) -> (Key, Key) {
         let before = self.rows.last_before(&(key, 0)).map_or(Key::MIN, |((key, _), _)| *key);
         let after = self.rows.iter_from(&(key, 0)).next().map_or(Key::MAX, |((key, _), _)| *key);
@@ -154,7 +154,7 @@ impl Engine {
         let (mut gaps, keys): (Vec<(Key, Key)>, Vec<Key>) = match filter {
             Filter::Key(key) => (Vec::new(), Vec::from([key])),
             Filter::Keys(key_set) => {
-                (Vec::new(), (0..64).filter(|key| key_set.contains(*key)).collect())
+                (Vec::new(), (0..KeySet::CAPACITY).filter(|key| key_set.contains(*key)).collect())
             }
             Filter::Range(..) => (Vec::new(), Vec::from([filter.bounds().1])),
             Filter::All | Filter::Value(_) | Filter::Multiple(_) => {
@@ -175,7 +175,7 @@ impl Engine {
         target: LockTarget,
         mode: LockMode,
     ) -> Result<(), Interruption> {
-        // YugabyteDB's weaker levels hold their rows without the lock table.
+        // YugabyteDB's weaker levels lock rows through uncommitted versions, not the lock table.
         if let (LockTarget::Row(key), true) = (target, self.rules(id).no_wait)
             && let Some((other, _)) =
                 self.rows.get(&(key, 0)).and_then(|row| self.lock_holder(id, row))
@@ -338,6 +338,7 @@ impl Engine {
             self.enqueue_waiter(id, running);
             return StatementStatus::Blocked(other);
         };
+        // InnoDB aborts the transaction that is cheaper to roll back.
         let weight = |txn: TransactionId| {
             let writes = |it: &&Version| it.writer == txn;
             let versions = self.rows.iter().flat_map(|(_, row)| &row.versions);

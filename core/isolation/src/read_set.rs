@@ -24,18 +24,19 @@ struct TrackedRead {
 pub(super) struct ReadSet {
     reads: Vec<TrackedRead>,
     pruned: u64,
-    /// The number of the newest read in each chain; empty until something is read.
+    /// Sequence number of the newest read in each bucket; allocated on the first read.
     heads: Vec<u64>,
-    /// The number of the newest read that is not of a single key.
+    /// Sequence number of the newest read that is not a single-key lookup.
     last_predicate_read: u64,
 }
 
+/// Fibonacci hashing. Callers complement row values to separate them from equal keys.
 fn bucket_of(value: i64) -> usize {
     ((value as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (64 - BUCKET_BITS)) as usize
 }
 
 impl ReadSet {
-    /// How many reads were ever added.
+    /// Total number of reads added, including pruned ones.
     pub(super) fn count(&self) -> u64 {
         self.pruned + self.reads.len() as u64
     }

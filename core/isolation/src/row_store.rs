@@ -16,7 +16,7 @@ const STRIDE: usize = 8;
 pub(super) struct LatestVersion {
     pub(super) writer: TransactionId,
     pub(super) exists: bool,
-    /// A transaction holds the row without having written it.
+    /// A transaction has locked the row without writing it.
     pub(super) is_locked: bool,
     pub(super) value: Value,
 }
@@ -46,7 +46,7 @@ struct Page {
     rows: Vec<Row>,
 }
 
-/// Page and slot. Invalidated by any insert or removal.
+/// A row's location. Invalidated by any insert or removal.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct RowPosition(usize, usize);
 
@@ -92,7 +92,7 @@ impl RowStore {
     pub(super) fn position_of_key(&self, key: Key) -> Option<RowPosition> {
         let page = self.fences.partition_point(|fence| fence.0 <= key);
         let ids = &self.pages.get(page)?.ids;
-        // Two counts instead of a binary search: their loads do not wait for each other.
+        // Two linear counts beat a binary search, because their memory loads are independent.
         let from =
             STRIDE * ids.chunks_exact(STRIDE).filter(|part| part[STRIDE - 1].0 < key).count();
         let slot = from + ids[from..].iter().take(STRIDE).filter(|id| id.0 < key).count();
@@ -103,8 +103,8 @@ impl RowStore {
         self.pages[page].latest[slot]
     }
 
-    pub(super) fn row_at(&self, RowPosition(page, row_at): RowPosition) -> &Row {
-        &self.pages[page].rows[row_at]
+    pub(super) fn row_at(&self, RowPosition(page, slot): RowPosition) -> &Row {
+        &self.pages[page].rows[slot]
     }
 
     /// Mutates a row and refreshes its cached summary.

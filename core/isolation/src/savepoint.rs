@@ -80,19 +80,19 @@ impl Engine {
     pub(super) fn roll_back_to(
         &mut self,
         id: TransactionId,
-        Savepoint { start_version: at, .. }: Savepoint,
+        Savepoint { start_version, .. }: Savepoint,
     ) {
         let mut undone = Vec::new();
         for row_id in self.transactions[id.index()].touched.clone() {
             let is_empty = self.rows.update(&row_id, |row| {
                 row.versions.retain(|version| {
-                    let keep = version.writer != id || version.id < at;
+                    let keep = version.writer != id || version.id < start_version;
                     if !keep {
                         undone.push((row_id.0, version.id));
                     }
                     keep
                 });
-                row.locked_by = row.locked_by.filter(|(by, since)| *by != id || *since < at);
+                row.locked_by = row.locked_by.filter(|(by, since)| *by != id || *since < start_version);
                 row.versions.is_empty()
             });
             if is_empty == Some(true) {
@@ -105,7 +105,7 @@ impl Engine {
         for waiting in self.wait_queue.clone() {
             if let Some(running) = &mut self.transactions[waiting.index()].running
                 && running.waits_for == Some(id)
-                && running.held_since >= at
+                && running.held_since >= start_version
             {
                 running.lock_released = true;
             }

@@ -77,7 +77,7 @@ impl SsiTracker {
         !self.doomed.is_empty() && self.doomed.contains(&id)
     }
 
-    /// Drops all state of transactions below `first`.
+    /// Drops all state of transactions below `first_retained`.
     pub(super) fn prune(&mut self, first: TransactionId) {
         self.read_set.prune(first);
         self.doomed.retain(|id| *id >= first);
@@ -179,7 +179,7 @@ impl SsiTracker {
             danger |= self.readers(reader).iter().copied().any(|first| {
                 let aborted =
                     txns[first.index()].state == TxnState::Aborted || self.is_doomed(first);
-                let commits_later = commit_ts(first, txns).is_none_or(|first| first >= ts);
+                let commits_later = commit_ts(first, txns).is_none_or(|t1_commit| t1_commit >= ts);
                 let counts = !two_cycles_only || first == writer;
                 counts && !aborted && commits_later && !is_read_only_before(first, ts, txns)
             });
@@ -223,7 +223,7 @@ impl SsiTracker {
 }
 
 impl Engine {
-    /// How many reads SSI has tracked so far.
+    /// Total number of reads that SSI has tracked.
     #[must_use]
     pub fn tracked_reads(&self) -> u64 {
         self.ssi.read_set.count()

@@ -13,6 +13,8 @@ pub type Value = i64;
 pub struct KeySet(u64);
 
 impl KeySet {
+    pub(super) const CAPACITY: Key = 64;
+
     /// Adds `key`, ignoring keys out of range.
     #[must_use]
     pub fn with(self, key: Key) -> Self {
@@ -35,7 +37,7 @@ pub enum Filter {
     All,
     Key(Key),
     Keys(KeySet),
-    /// First key and number of keys.
+    /// `count` consecutive keys, starting at `first`.
     Range(Key, u32),
     Value(Value),
     /// Rows whose value is divisible by this number.
@@ -58,7 +60,7 @@ impl Filter {
     pub(super) fn bounds(self) -> (Key, Key) {
         match self {
             Self::Key(key) => (key, key),
-            Self::Keys(_) => (0, 63),
+            Self::Keys(_) => (0, KeySet::CAPACITY - 1),
             Self::Range(first, count) => (first, first.saturating_add(i64::from(count) - 1)),
             Self::All | Self::Value(_) | Self::Multiple(_) => (Key::MIN, Key::MAX),
         }
@@ -83,6 +85,7 @@ impl Filter {
 /// The SET clause of an update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]
 pub enum Assignment {
+    /// Sets the value to a constant.
     To(Value),
     /// Adds to the current value, wrapping on overflow.
     By(Value),
@@ -133,11 +136,10 @@ pub(super) fn read_filter(statement: Statement) -> Option<Filter> {
 pub enum StatementOutput {
     /// Rows in key order.
     Rows(SmallVec<[(Key, Value); 1]>),
-    /// Number of affected rows.
     Changed(u32),
     /// A savepoint operation succeeded.
     Savepoint,
-    /// True if committed; false if rolled back because a statement had failed.
+    /// `committed` is false if COMMIT rolled back because a statement had failed.
     Ended(bool),
 }
 
@@ -148,20 +150,19 @@ pub enum TxnError {
     /// Serialization failure due to read/write dependencies.
     SerializationFailure,
     Deadlock,
-    /// Wound-wait: that older transaction needed a lock that this one held.
+    /// Wound-wait: the given older transaction needed a lock that this one held.
     Wounded(TransactionId),
-    /// Wait-die: it would have had to wait for that older transaction.
+    /// Wait-die: this transaction would have had to wait for the given older one.
     Died(TransactionId),
     /// Write or lock in a read-only transaction.
     ReadOnly,
     /// The requested timestamp is below the GC watermark or in the future.
     NoSnapshot,
-    /// Duplicate key.
     Exists,
     /// Lock conflict under a no-wait policy.
     Locked(TransactionId),
     NoSavepoint,
-    /// The transaction has failed before.
+    /// An earlier statement failed and aborted the transaction.
     Aborted,
     /// The transaction is unknown, has ended, or has a statement in progress.
     Busy,

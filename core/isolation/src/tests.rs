@@ -1,4 +1,7 @@
 //! Schedule runners, and the Hermitage suite with PostgreSQL's results.
+//!
+//! Hermitage (Kleppmann, 2014) has a schedule for each isolation anomaly: Adya's G0 to G2, observed
+//! transaction vanishes (OTV), predicate-many-preceders (PMP) and lost update (P4).
 
 mod checker;
 mod edge_cases;
@@ -22,6 +25,10 @@ const LEVELS: [IsolationLevel; 3] =
     [IsolationLevel::ReadCommitted, IsolationLevel::RepeatableRead, IsolationLevel::Serializable];
 
 /// An executed schedule and the outcome of each step.
+///
+/// Schedules look like `T1 read 1; T2 update 1=12; T1 commit` and start from the rows `1=10` and
+/// `2=20`. A filter is a key, a key range (`2..4`), `*`, `value:20` or `multiple-of:3`. The outcome
+/// `T2:ok` means that T2's blocked statement resumed and succeeded.
 struct Schedule {
     engine: Engine,
     outcomes: Vec<String>,
@@ -37,24 +44,27 @@ fn format_status(step: &StatementStatus) -> String {
         StatementStatus::Done(
             StatementOutput::Changed(_) | StatementOutput::Savepoint | StatementOutput::Ended(true),
         ) => String::from("ok"),
-        StatementStatus::Done(StatementOutput::Ended(false)) => String::from("undone"),
-        StatementStatus::Blocked(_) => String::from("w"),
-        StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("cu"),
-        StatementStatus::Failed(TxnError::SerializationFailure) => String::from("rw"),
+        StatementStatus::Done(StatementOutput::Ended(false)) => String::from("rolled-back"),
+        StatementStatus::Blocked(_) => String::from("blocked"),
+        StatementStatus::Failed(TxnError::ConcurrentUpdate(_)) => String::from("conflict"),
+        StatementStatus::Failed(TxnError::SerializationFailure) => String::from("unserializable"),
         StatementStatus::Failed(TxnError::Locked(_)) => String::from("locked"),
         StatementStatus::Failed(TxnError::Wounded(_)) => String::from("wounded"),
         StatementStatus::Failed(TxnError::Died(_)) => String::from("died"),
+        StatementStatus::Failed(TxnError::Exists) => String::from("duplicate-key"),
+        StatementStatus::Failed(TxnError::Busy) => String::from("invalid-state"),
+        StatementStatus::Failed(TxnError::NoSnapshot) => String::from("no-snapshot"),
+        StatementStatus::Failed(TxnError::NoSavepoint) => String::from("no-savepoint"),
+        StatementStatus::Failed(TxnError::ReadOnly) => String::from("read-only"),
         StatementStatus::Failed(other) => alloc::format!("{other:?}").to_lowercase(),
     }
 }
 
 impl Schedule {
-    /// Runs steps such as `1 r1; 2 u1=12; 1 c`: a session number, then an operation.
     fn run(level: IsolationLevel, steps: &str) -> Self {
         Self::run_with_policy(level, DeadlockPolicy::Detect, steps)
     }
 
-    /// `o`, `oD` and `o3` restart a session as read-only, deferrable, or as of commit 3.
     fn run_with_policy(level: IsolationLevel, deadlocks: DeadlockPolicy, steps: &str) -> Self {
         Self::run_with_levels([level; 3], deadlocks, steps)
     }
@@ -68,50 +78,53 @@ impl Schedule {
         schedule.engine.set_deadlock_policy(deadlocks);
         let mut txns = levels.map(|level| schedule.engine.begin(level));
         for step in steps.split("; ") {
-            let (session, op) = step.split_once(' ').expect("who and what");
-            let session = session.parse::<usize>().expect("a number") - 1;
+            let (session, op) = step.split_once(' ').expect("a session and an operation");
+            let session = session[1..].parse::<usize>().expect("a session such as T1") - 1;
             let id = txns[session];
             let number = |text: &str| text.parse::<i64>().expect("a number");
-            let filter = |text: &str| match text.split_at(1) {
-                ("*", _) => Filter::All,
-                ("~", first) => Filter::Range(number(first), 2),
-                ("v", value) => Filter::Value(number(value)),
-                ("%", of) => Filter::Multiple(number(of)),
+            let filter = |text: &str| match (text.split_once(':'), text.split_once("..")) {
+                (Some(("value", value)), _) => Filter::Value(number(value)),
+                (Some(("multiple-of", divisor)), _) => Filter::Multiple(number(divisor)),
+                (_, Some((first, end))) => {
+                    Filter::Range(number(first), (number(end) - number(first)) as u32)
+                }
+                _ if text == "*" => Filter::All,
                 _ => Filter::Key(number(text)),
             };
-            let (verb, rest) = op.split_at(1);
+            let (verb, rest) = op.split_once(' ').unwrap_or((op, ""));
             let outcome = match verb {
-                "o" => {
-                    let mode = match rest {
-                        "" => ReadOnlyMode::Now,
-                        "D" => ReadOnlyMode::Deferrable,
+                "begin-read-only" | "begin-deferrable" | "begin-as-of" => {
+                    let mode = match verb {
+                        "begin-read-only" => ReadOnlyMode::Now,
+                        "begin-deferrable" => ReadOnlyMode::Deferrable,
                         _ => ReadOnlyMode::AsOf(Timestamp::after_commits(number(rest) as u64)),
                     };
                     let begun = schedule.engine.begin_read_only(levels[session], mode);
                     txns[session] = begun.unwrap_or(id);
+                    // BEGIN and ABORT have no output, so they borrow one that formats as `ok`.
                     begun.map_or_else(StatementStatus::Failed, |_| {
                         StatementStatus::Done(StatementOutput::Savepoint)
                     })
                 }
-                "c" => schedule.engine.commit(id),
-                "a" => {
+                "commit" => schedule.engine.commit(id),
+                "abort" => {
                     schedule.engine.abort(id);
                     StatementStatus::Done(StatementOutput::Ended(true))
                 }
-                "s" => schedule.engine.savepoint(id, SavepointOp::Set(number(rest) as u32)),
-                "b" => schedule.engine.savepoint(id, SavepointOp::RollbackTo(number(rest) as u32)),
-                "e" => schedule.engine.savepoint(id, SavepointOp::Release(number(rest) as u32)),
-                "r" => schedule.engine.execute(id, Statement::Read(filter(rest))),
-                "l" => schedule
+                "savepoint" => schedule.engine.savepoint(id, SavepointOp::Set(number(rest) as u32)),
+                "rollback-to" => schedule.engine.savepoint(id, SavepointOp::RollbackTo(number(rest) as u32)),
+                "release" => schedule.engine.savepoint(id, SavepointOp::Release(number(rest) as u32)),
+                "read" => schedule.engine.execute(id, Statement::Read(filter(rest))),
+                "lock" => schedule
                     .engine
                     .execute(id, Statement::Lock(filter(rest), super::WaitPolicy::Wait)),
-                "d" => schedule.engine.execute(id, Statement::Delete(filter(rest))),
-                "i" => {
+                "delete" => schedule.engine.execute(id, Statement::Delete(filter(rest))),
+                "insert" => {
                     let (key, value) = rest.split_once('=').expect("a value");
                     schedule.engine.execute(id, Statement::Insert(number(key), number(value)))
                 }
-                "u" => {
-                    let (rows, change) = rest.split_once(['=', '+']).expect("a change");
+                "update" => {
+                    let (rows, change) = rest.split_once(['=', '+']).expect("an assignment");
                     let is_increment = rest.contains('+');
                     let change = if is_increment {
                         Assignment::By(number(change))
@@ -120,12 +133,12 @@ impl Schedule {
                     };
                     schedule.engine.execute(id, Statement::Update(filter(rows), change))
                 }
-                other => panic!("{other}"),
+                other => panic!("unknown operation `{other}`"),
             };
             schedule.outcomes.push(format_status(&outcome));
             while let Some((id, step)) = schedule.engine.resume_next() {
                 let index = txns.iter().position(|known| *known == id).map_or(0, |index| index + 1);
-                schedule.outcomes.push(alloc::format!("{index}:{}", format_status(&step)));
+                schedule.outcomes.push(alloc::format!("T{index}:{}", format_status(&step)));
             }
         }
         schedule
@@ -137,55 +150,58 @@ fn hermitage_matches_postgresql() {
     for (name, steps, expected) in [
         (
             "g0",
-            "1 u1=11; 2 u1=12; 1 u2=21; 1 c; 2 u2=22; 2 c; 3 r*",
+            "T1 update 1=11; T2 update 1=12; T1 update 2=21; T1 commit; T2 update 2=22; \
+             T2 commit; T3 read *",
             [
-                "ok w ok ok 2:ok ok ok 1=12,2=22",
-                "ok w ok ok 2:cu aborted undone 1=11,2=21",
-                "ok w ok ok 2:cu aborted undone 1=11,2=21",
+                "ok blocked ok ok T2:ok ok ok 1=12,2=22",
+                "ok blocked ok ok T2:conflict aborted rolled-back 1=11,2=21",
+                "ok blocked ok ok T2:conflict aborted rolled-back 1=11,2=21",
             ],
         ),
-        ("g1a", "1 u1=101; 2 r1; 1 a; 2 r1; 2 c", ["ok 1=10 ok 1=10 ok"; 3]),
+        ("g1a", "T1 update 1=101; T2 read 1; T1 abort; T2 read 1; T2 commit", ["ok 1=10 ok 1=10 ok"; 3]),
         (
             "g1b",
-            "1 u1=101; 2 r1; 1 u1=11; 1 c; 2 r1; 2 c",
+            "T1 update 1=101; T2 read 1; T1 update 1=11; T1 commit; T2 read 1; T2 commit",
             ["ok 1=10 ok ok 1=11 ok", "ok 1=10 ok ok 1=10 ok", "ok 1=10 ok ok 1=10 ok"],
         ),
         (
             "g1c",
-            "1 u1=11; 2 u2=22; 1 r2; 2 r1; 1 c; 2 c",
-            ["ok ok 2=20 1=10 ok ok", "ok ok 2=20 1=10 ok ok", "ok ok 2=20 1=10 ok rw"],
+            "T1 update 1=11; T2 update 2=22; T1 read 2; T2 read 1; T1 commit; T2 commit",
+            ["ok ok 2=20 1=10 ok ok", "ok ok 2=20 1=10 ok ok", "ok ok 2=20 1=10 ok unserializable"],
         ),
         (
             "otv",
-            "1 u1=11; 1 u2=19; 2 u1=12; 1 c; 3 r1; 2 u2=18; 3 r2; 2 c; 3 r2; 3 r1",
+            "T1 update 1=11; T1 update 2=19; T2 update 1=12; T1 commit; T3 read 1; \
+             T2 update 2=18; T3 read 2; T2 commit; T3 read 2; T3 read 1",
             [
-                "ok ok w ok 2:ok 1=11 ok 2=19 ok 2=18 1=12",
-                "ok ok w ok 2:cu 1=11 aborted 2=19 undone 2=19 1=11",
-                "ok ok w ok 2:cu 1=11 aborted 2=19 undone 2=19 1=11",
+                "ok ok blocked ok T2:ok 1=11 ok 2=19 ok 2=18 1=12",
+                "ok ok blocked ok T2:conflict 1=11 aborted 2=19 rolled-back 2=19 1=11",
+                "ok ok blocked ok T2:conflict 1=11 aborted 2=19 rolled-back 2=19 1=11",
             ],
         ),
         (
             "pmp",
-            "1 rv30; 2 i3=30; 2 c; 1 r%3; 1 c",
+            "T1 read value:30; T2 insert 3=30; T2 commit; T1 read multiple-of:3; T1 commit",
             ["none ok ok 3=30 ok", "none ok ok none ok", "none ok ok none ok"],
         ),
         (
             "pmp-write",
-            "1 u*+10; 2 dv20; 1 c; 2 rv20; 2 c",
-            ["ok w ok 2:ok 1=20 ok", "ok w ok 2:cu aborted undone", "ok w ok 2:cu aborted undone"],
+            "T1 update *+10; T2 delete value:20; T1 commit; T2 read value:20; T2 commit",
+            ["ok blocked ok T2:ok 1=20 ok", "ok blocked ok T2:conflict aborted rolled-back", "ok blocked ok T2:conflict aborted rolled-back"],
         ),
         (
             "p4",
-            "1 r1; 2 r1; 1 u1=11; 2 u1=11; 1 c; 2 c",
+            "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit; T2 commit",
             [
-                "1=10 1=10 ok w ok 2:ok ok",
-                "1=10 1=10 ok w ok 2:cu undone",
-                "1=10 1=10 ok w ok 2:cu undone",
+                "1=10 1=10 ok blocked ok T2:ok ok",
+                "1=10 1=10 ok blocked ok T2:conflict rolled-back",
+                "1=10 1=10 ok blocked ok T2:conflict rolled-back",
             ],
         ),
         (
             "g-single",
-            "1 r1; 2 r1; 2 r2; 2 u1=12; 2 u2=18; 2 c; 1 r2; 1 c",
+            "T1 read 1; T2 read 1; T2 read 2; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 read 2; T1 commit",
             [
                 "1=10 1=10 2=20 ok ok ok 2=18 ok",
                 "1=10 1=10 2=20 ok ok ok 2=20 ok",
@@ -194,39 +210,42 @@ fn hermitage_matches_postgresql() {
         ),
         (
             "g-single-predicate",
-            "1 r%5; 2 uv10=12; 2 c; 1 r%3; 1 c",
+            "T1 read multiple-of:5; T2 update value:10=12; T2 commit; T1 read multiple-of:3; \
+             T1 commit",
             ["1=10,2=20 ok ok 1=12 ok", "1=10,2=20 ok ok none ok", "1=10,2=20 ok ok none ok"],
         ),
         (
             "g-single-write",
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20; 1 c",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20; T1 commit",
             [
                 "1=10 1=10,2=20 ok ok ok ok ok",
-                "1=10 1=10,2=20 ok ok ok cu undone",
-                "1=10 1=10,2=20 ok ok ok cu undone",
+                "1=10 1=10,2=20 ok ok ok conflict rolled-back",
+                "1=10 1=10,2=20 ok ok ok conflict rolled-back",
             ],
         ),
         (
             "g2-item",
-            "1 r*; 2 r*; 1 u1=11; 2 u2=21; 1 c; 2 c",
+            "T1 read *; T2 read *; T1 update 1=11; T2 update 2=21; T1 commit; T2 commit",
             [
                 "1=10,2=20 1=10,2=20 ok ok ok ok",
                 "1=10,2=20 1=10,2=20 ok ok ok ok",
-                "1=10,2=20 1=10,2=20 ok ok ok rw",
+                "1=10,2=20 1=10,2=20 ok ok ok unserializable",
             ],
         ),
         (
             "g2",
-            "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c; 2 c",
-            ["none none ok ok ok ok", "none none ok ok ok ok", "none none ok ok ok rw"],
+            "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+             T1 commit; T2 commit",
+            ["none none ok ok ok ok", "none none ok ok ok ok", "none none ok ok ok unserializable"],
         ),
         (
             "g2-two-edges",
-            "1 r*; 2 u2+5; 2 c; 3 r*; 3 c; 1 u1=0",
+            "T1 read *; T2 update 2+5; T2 commit; T3 read *; T3 commit; T1 update 1=0",
             [
                 "1=10,2=20 ok ok 1=10,2=25 ok ok",
                 "1=10,2=20 ok ok 1=10,2=25 ok ok",
-                "1=10,2=20 ok ok 1=10,2=25 ok rw",
+                "1=10,2=20 ok ok 1=10,2=25 ok unserializable",
             ],
         ),
     ] {
@@ -243,24 +262,24 @@ fn hermitage_matches_postgresql() {
 #[test]
 fn write_conflict_fails_without_waiting() {
     // Found by differential testing against PostgreSQL.
-    let steps = "1 r1; 3 u2=40; 3 c; 2 u2=41; 1 u2=30; 2 c";
+    let steps = "T1 read 1; T3 update 2=40; T3 commit; T2 update 2=41; T1 update 2=30; T2 commit";
     assert_eq!(
         Schedule::run(IsolationLevel::RepeatableRead, steps).outcomes.join(" "),
-        "1=10 ok ok ok cu ok"
+        "1=10 ok ok ok conflict ok"
     );
     assert_eq!(
         Schedule::run(IsolationLevel::ReadCommitted, steps).outcomes.join(" "),
-        "1=10 ok ok ok w ok 1:ok"
+        "1=10 ok ok ok blocked ok T1:ok"
     );
 }
 
 #[test]
 fn failed_recheck_keeps_row_lock() {
     // Found by differential testing against PostgreSQL.
-    let steps = "3 u2=15; 1 dv20; 3 c; 2 u2=16; 1 c";
+    let steps = "T3 update 2=15; T1 delete value:20; T3 commit; T2 update 2=16; T1 commit";
     assert_eq!(
         Schedule::run(IsolationLevel::ReadCommitted, steps).outcomes.join(" "),
-        "ok w ok 1:ok w ok 2:ok"
+        "ok blocked ok T1:ok blocked ok T2:ok"
     );
 }
 
@@ -268,10 +287,11 @@ fn failed_recheck_keeps_row_lock() {
 fn deadlock_aborts_last_waiter() {
     let outcome = Schedule::run(
         IsolationLevel::ReadCommitted,
-        "1 u1=11; 2 u2=22; 1 u2=12; 2 u1=21; 2 c; 1 c; 3 r*",
+        "T1 update 1=11; T2 update 2=22; T1 update 2=12; T2 update 1=21; T2 commit; \
+             T1 commit; T3 read *",
     )
     .outcomes;
-    assert_eq!(outcome.join(" "), "ok ok w deadlock 1:ok undone ok 1=11,2=12");
+    assert_eq!(outcome.join(" "), "ok ok blocked deadlock T1:ok rolled-back ok 1=11,2=12");
 }
 
 #[test]
@@ -285,7 +305,7 @@ fn gc_keeps_visible_versions() {
         engine.execute(id, Statement::Delete(Filter::Key(2)));
         engine.commit(id);
     }
-    assert_eq!(engine.collect_garbage(), 0, "it may still look at all of them");
+    assert_eq!(engine.collect_garbage(), 0, "the open snapshot should hold back garbage collection");
     assert_eq!(format_status(&engine.execute(old, Statement::Read(Filter::All))), "1=10,2=20");
     engine.commit(old);
     assert_eq!(engine.collect_garbage(), 6);
@@ -324,6 +344,7 @@ struct RandomRun {
     /// Whether any transaction aborted on a conflict.
     aborted: bool,
     accesses: Vec<Access>,
+    /// Key, version and value of each initial row.
     initial_versions: Vec<(i64, VersionId, i64)>,
 }
 
@@ -365,7 +386,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
             }
         }
         while let Some((id, step)) = engine.resume_next() {
-            let index = txns.iter().position(|known| *known == id).expect("one of these");
+            let index = txns.iter().position(|known| *known == id).expect("the resumed transaction should belong to this run");
             match (step, waits[index].take()) {
                 (StatementStatus::Done(answer), Some(statement)) => {
                     histories[index].push((statement, answer));
@@ -375,7 +396,7 @@ fn random_run_with_bugs(level: IsolationLevel, bugs: Bugs, rng: &mut Rng) -> Ran
             }
         }
     }
-    assert!(waits.iter().all(Option::is_none), "{level:?}: nobody waits for ever");
+    assert!(waits.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
     let histories = committed.iter().map(|index| core::mem::take(&mut histories[*index])).collect();
     let committed = committed.into_iter().map(|index| txns[index]).collect();
     let (count, rows, accesses) = (txns.len(), engine.rows(), engine.take_accesses());
@@ -446,8 +467,8 @@ fn only_serializable_guarantees_a_serial_order() {
         assert_eq!(
             non_serializable > 100,
             !always,
-            "{level:?}: {non_serializable} without an order"
+            "{level:?}: {non_serializable} runs have no serial order"
         );
-        assert!(aborted > 100 || !always, "{level:?}: {aborted} refused");
+        assert!(aborted > 100 || !always, "{level:?}: only {aborted} runs had an abort");
     }
 }

@@ -67,7 +67,8 @@ impl Engine {
             running.result_rows = rows.iter().filter_map(row).collect();
         }
         self.log_read(id, &mut running);
-        // A serializable writer must not commit into this snapshot later. The reader pushes it instead of waiting.
+        // A serializable writer must not later commit inside this snapshot, so the reader pushes
+        // the writer's timestamp instead of waiting.
         let pushes = self.transactions[id.index()].level == IsolationLevel::CockroachRepeatableRead;
         if pushes {
             self.push_writers(filter);

@@ -32,7 +32,7 @@ pub(super) enum TxnState {
 pub(super) struct ActiveStatement {
     pub(super) statement: Statement,
     /// Remaining rows, each with the version visible when the statement began.
-    pub(super) rows: VecDeque<(RowId, u64)>,
+    pub(super) rows: VecDeque<(RowId, VersionId)>,
     pub(super) result_rows: Vec<(Key, Value)>,
     pub(super) affected_rows: u32,
     pub(super) waits_for: Option<TransactionId>,
@@ -97,29 +97,26 @@ pub(super) struct Transaction {
     pub(super) pending_failure: Option<TxnError>,
     /// Set if declared read-only.
     pub(super) read_only: Option<SnapshotSafety>,
+    /// The key that the current statement is processing or waiting on.
     pub(super) current_key: Key,
 }
 
 impl Transaction {
     pub(super) fn new(level: IsolationLevel) -> Self {
-        let (state, snapshot, read_ts) = (TxnState::Active, None, None);
-        let (wrote, ended, running, reads) = (false, false, None, Vec::new());
-        let (savepoints, touched) = (Vec::new(), Vec::new());
-        let (has_failed, is_pushed, has_row_locks) = (false, false, false);
         Self {
             level,
-            snapshot,
-            read_ts,
-            state,
-            wrote,
-            ended,
-            running,
-            is_pushed,
-            has_row_locks,
-            touched,
-            reads,
-            savepoints,
-            has_failed,
+            snapshot: None,
+            read_ts: None,
+            state: TxnState::Active,
+            wrote: false,
+            ended: false,
+            running: None,
+            is_pushed: false,
+            has_row_locks: false,
+            touched: Vec::new(),
+            reads: Vec::new(),
+            savepoints: Vec::new(),
+            has_failed: false,
             first_attempt: None,
             pending_failure: None,
             read_only: None,

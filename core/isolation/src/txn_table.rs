@@ -5,11 +5,15 @@ use super::{IsolationLevel, TransactionId};
 use alloc::collections::VecDeque;
 use core::ops::{Index, IndexMut};
 
+/// Commit timestamp of the initial load, which every snapshot sees.
+pub(super) const INITIAL_LOAD_TS: u64 = 1;
+
 /// Transactions by ID. A pruned ID is frozen: it counts as committed before all others.
 #[derive(Clone, Debug)]
 pub(super) struct TxnTable {
     first: usize,
     retained: VecDeque<Transaction>,
+    /// Placeholder returned for pruned IDs.
     frozen: Transaction,
 }
 
@@ -22,7 +26,7 @@ impl Default for TxnTable {
 impl TxnTable {
     fn frozen() -> Transaction {
         let mut frozen = Transaction::new(IsolationLevel::ReadCommitted);
-        (frozen.state, frozen.ended) = (TxnState::Committed(1), true);
+        (frozen.state, frozen.ended) = (TxnState::Committed(INITIAL_LOAD_TS), true);
         frozen
     }
 
@@ -60,8 +64,8 @@ impl TxnTable {
         self.retained.iter()
     }
 
-    /// Drops finished transactions from the front, up to the first that overlapped one that is
-    /// active or committed after `watermark`.
+    /// Drops finished transactions from the front. Stops at the first one that was concurrent with
+    /// a live transaction, that is, one still active or committed after `watermark`.
     pub(super) fn prune(&mut self, watermark: u64) {
         let is_live = |it: &&Transaction| match it.state {
             TxnState::Active => true,

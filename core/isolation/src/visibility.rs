@@ -8,6 +8,7 @@ use super::row::{Row, RowId, Version};
 use super::row_store::LatestVersion;
 use super::statement::{Statement, read_filter};
 use super::transaction::TxnState;
+use super::txn_table::INITIAL_LOAD_TS;
 use super::{Filter, Key, TransactionId, Value};
 use alloc::collections::{BTreeMap, VecDeque};
 use alloc::vec::Vec;
@@ -85,28 +86,29 @@ impl Engine {
     }
 
     fn version_in_view(&self, view: ReadView, row: &Row) -> Option<Version> {
-        let ReadView { id, read_uncommitted: newest, snapshot, oracle_lags } = view;
+        let ReadView { id, read_uncommitted, snapshot, oracle_lags } = view;
         if let Some(last) = row.versions.last()
-            && (newest || self.transactions.is_frozen(last.writer))
+            && (read_uncommitted || self.transactions.is_frozen(last.writer))
         {
             return Some(*last);
         }
         let lag = |by: TransactionId| {
+            // Odd and even transaction IDs use different oracles.
             let foreign = oracle_lags && (by.0 ^ id.0) & 1 == 1;
             if foreign { ORACLE_LAG } else { 0 }
         };
         let is_visible = |version: &&Version| match self.state(version.writer) {
             _ if version.writer == id => true,
             TxnState::Committed(commit_ts) => {
-                commit_ts <= 1 || commit_ts + lag(version.writer) <= snapshot
+                commit_ts <= INITIAL_LOAD_TS || commit_ts + lag(version.writer) <= snapshot
             }
             TxnState::Active | TxnState::Aborted => false,
         };
         row.versions.iter().rfind(is_visible).copied()
     }
 
-    /// Returns the visible matching rows in key order and, if `tracked`, the writers of invisible
-    /// versions.
+    /// Returns the visible matching rows in key order and, if `is_ssi_tracked`, the writers of
+    /// invisible versions.
     pub(super) fn read(
         &self,
         id: TransactionId,
@@ -227,17 +229,17 @@ impl Engine {
         &self,
         id: TransactionId,
         filter: Filter,
-    ) -> VecDeque<(RowId, u64)> {
+    ) -> VecDeque<(RowId, VersionId)> {
         let matches = |(row_id, row): (&RowId, &Row)| {
             let version = self.visible_version(id, row)?;
             filter.matches(row_id.0, version.value?).then_some((*row_id, version.id))
         };
-        let mut rows: Vec<(RowId, u64)> = self.covered_rows(filter).filter_map(matches).collect();
+        let mut rows: Vec<(RowId, VersionId)> = self.covered_rows(filter).filter_map(matches).collect();
         rows.sort_by_key(|(_, version_id)| *version_id);
         rows.into()
     }
 
-    /// Another active transaction that locks the row, and the version since which it has.
+    /// Another active transaction that locks the row, and the version at which it took the lock.
     pub(super) fn lock_holder(
         &self,
         id: TransactionId,

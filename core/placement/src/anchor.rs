@@ -4,7 +4,7 @@
 //! buckets that were working at its removal. Any node can leave and only its keys move; re-adding
 //! the last removed bucket restores its keys. Unlike in the paper, capacity doubles when exhausted.
 
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::mix;
@@ -21,6 +21,7 @@ pub struct Anchor {
     /// Stack of removed buckets (R).
     removed: Vec<u32>,
     nodes: Vec<NodeId>,
+    /// Number of working buckets (N).
     working: u32,
 }
 
@@ -35,7 +36,7 @@ impl Anchor {
             working_set: numbers.clone(),
             location: numbers.clone(),
             removed: numbers.iter().rev().copied().collect(),
-            nodes: alloc::vec![NodeId::WORLD; numbers.len()],
+            nodes: alloc::vec![NO_OWNER; numbers.len()],
             working: 0,
         }
     }
@@ -96,7 +97,7 @@ impl Anchor {
         buckets
             .filter(|(_, size_at_removal)| **size_at_removal == 0)
             .map(|(node, _)| *node)
-            .filter(|n| *n != NodeId::WORLD)
+            .filter(|n| *n != NO_OWNER)
             .collect()
     }
 
@@ -112,7 +113,7 @@ impl Placement for Anchor {
         let mut owners = Owners::NONE;
         let wanted = count.min(self.working as usize);
         let mut key = hashed.position;
-        for _ in 0..64 * count {
+        for _ in 0..crate::REHASH_ATTEMPTS_PER_REPLICA * count {
             if owners.len() >= wanted {
                 return owners;
             }
@@ -132,6 +133,7 @@ impl Placement for Anchor {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // Five arrays of `u32` per bucket: A, K, W, L and R.
         20 * self.size_at_removal.len() as u64
     }
 
@@ -152,7 +154,7 @@ impl Placement for Anchor {
             .position(|(other, size_at_removal)| *other == node && *size_at_removal == 0)
         {
             self.remove(index as u32);
-            self.nodes[index] = NodeId::WORLD;
+            self.nodes[index] = NO_OWNER;
         }
     }
 }

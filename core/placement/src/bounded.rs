@@ -15,6 +15,11 @@ use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// Work units (see `job`) charged for assigning one row, excluding skipped ring points.
+pub(crate) const ASSIGN_COST: u64 = 16;
+/// Work units charged for checking whether one row must leave an overloaded node.
+const SHED_COST: u64 = 8;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Bounded {
     ring: Ring,
@@ -161,7 +166,7 @@ impl Bounded {
                 }
             }
             progress.next += 1;
-            *budget = budget.saturating_sub(16 + self.steps - before);
+            *budget = budget.saturating_sub(ASSIGN_COST + self.steps - before);
         }
         // More nodes lower the bound, so overloaded nodes shed their newest keys.
         while progress.shed_cursor > 0 {
@@ -181,7 +186,7 @@ impl Bounded {
                     rows.record(positions[at], assignments[at]);
                 }
             }
-            *budget = budget.saturating_sub(8 + self.steps - before);
+            *budget = budget.saturating_sub(SHED_COST + self.steps - before);
         }
         self.placed = positions.len() as u32;
         true
@@ -243,15 +248,16 @@ impl Bounded {
 /// Keeps the rows of a key together during one pass over all rows.
 #[derive(Debug)]
 pub struct KeyGroups<'a> {
+    /// Sorted (hash, row count) pairs of the keys with more than one row.
     repeated: &'a [(u64, u32)],
-    /// The node of each repeated key that the pass has met.
+    /// Owner of each key in `repeated`, once this pass has assigned it.
     group_owners: &'a mut Vec<Option<NodeId>>,
 }
 
 enum Occurrence {
     /// First occurrence, with the key's total row count.
     First(u32),
-    /// Its key was placed here.
+    /// A later occurrence of a key that is already assigned to this node.
     Later(NodeId),
 }
 
@@ -263,7 +269,7 @@ impl<'a> KeyGroups<'a> {
     }
 
     fn find(&self, position: u64) -> Option<usize> {
-        self.repeated.binary_search_by_key(&position, |(at, _)| *at).ok()
+        self.repeated.binary_search_by_key(&position, |(hash, _)| *hash).ok()
     }
 
     fn occurrence(&self, position: u64) -> Occurrence {
@@ -291,7 +297,7 @@ pub struct RebalanceProgress {
 }
 
 impl RebalanceProgress {
-    /// How many keys have been reconsidered.
+    /// Number of rows visited by the forward pass.
     #[must_use]
     pub fn processed(&self) -> usize {
         self.next
@@ -355,7 +361,7 @@ mod tests {
             let positions = keys.positions();
             let bound = ring.bound(20_000);
             let mut assignments: Vec<NodeId> =
-                positions.iter().filter_map(|at| ring.assign_key(*at, bound)).collect();
+                positions.iter().filter_map(|position| ring.assign_key(*position, bound)).collect();
             assert_eq!(assignments.len(), positions.len());
             let check = |ring: &Bounded, assignments: &[NodeId]| {
                 let bound = ring.bound(20_000);

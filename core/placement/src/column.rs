@@ -1,14 +1,14 @@
-//! Vertical partitioning: columns in groups, each group with rows and pages of its own.
+//! Cost model for vertical partitioning: each column group is stored in its own pages.
 //!
 //! ```text
 //! before   | id name bio avatar |                a page holds few rows
 //! after    | id name | id bio | id avatar |      a page of the first group holds many
 //! ```
 //!
-//! A row is read whole, and a page is what is read. Rows do not cross pages unless one is larger than
-//! a page; then it has pages of its own. Every group holds the key again, and every row a header.
+//! The unit of I/O is a page. A row spans pages only if it is larger than one, and then shares them
+//! with no other row. Every group repeats the primary key and the row header.
 //!
-//! What is left out: the pages of the index above, caches, and compression.
+//! Index pages, caching and compression are not modelled.
 
 use alloc::vec::Vec;
 
@@ -161,7 +161,7 @@ mod tests {
         let scan = query(&[1], AccessPattern::Scan, 0);
         assert_eq!(table.bytes_read(&table.unpartitioned(), &scan), 5_000 * 8_192);
         assert_eq!(table.bytes_read(&groups, &scan), 9 * 8_192);
-        // Only the key is wanted: the first group has it.
+        // A key-only query reads the first group.
         assert_eq!(table.groups_needed(&groups, &query(&[0], AccessPattern::Row, 0)), [0]);
         let mix = [names, all];
         assert_eq!(table.mean_bytes_read(&table.unpartitioned(), &mix), 5 * 8_192);

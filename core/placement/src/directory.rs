@@ -7,7 +7,7 @@
 use super::keys::KeySet;
 use super::list::first_part;
 use super::ring::HashSpace;
-use super::{HashedKey, NodeSpec, Owners, Placement, Ring};
+use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement, Ring};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -25,6 +25,7 @@ struct Entry {
 pub struct Directory {
     /// By the hash of the tenant, which is quicker to compare than its name.
     entries: BTreeMap<u64, Entry>,
+    /// (node, weight) pairs, sorted by node.
     nodes: Vec<(NodeId, u32)>,
 }
 
@@ -117,7 +118,7 @@ impl Placement for Directory {
             entries
                 .node_at_point(hash)
                 .or_else(|| self.fallback_owner(hash))
-                .unwrap_or(NodeId::WORLD)
+                .unwrap_or(NO_OWNER)
         };
         assignments.extend(range.map(|at| node(keys.key(at))));
     }

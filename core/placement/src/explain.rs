@@ -33,7 +33,7 @@ pub fn locate(map: &PlacementMap, key: HashedKey<'_>) -> u64 {
 #[must_use]
 pub fn ring_steps(position: u64, points: &[(u64, NodeId)]) -> Vec<(&'static str, String)> {
     let hash = ("hash", format!("{position:016x}"));
-    let mut steps = Vec::from([hash, ("on the circle", percent(position))]);
+    let mut steps = Vec::from([hash, ("ring position", percent(position))]);
     let at = points.partition_point(|(point, _)| *point < position);
     if let Some((point, _)) = points.get(at).or(points.first()) {
         steps.push(("next point", percent(*point)));

@@ -2,9 +2,9 @@
 //!
 //! Work is counted in deterministic units of a few nanoseconds: one visit to a slot, point or node.
 
-use super::bounded::{KeyGroups, RebalanceProgress};
+use super::bounded::{ASSIGN_COST, KeyGroups, RebalanceProgress};
 use super::keys::KeySet;
-use super::{NodeSpec, Placement, PlacementMap, Strategy};
+use super::{NO_OWNER, NodeSpec, Placement, PlacementMap, Strategy};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -24,9 +24,9 @@ pub struct PlacementJob {
 
 #[derive(Clone, Debug)]
 enum Stage {
-    /// The nodes and the index of the next to join.
+    /// `nodes` holds (name, weight) pairs; `next` is the index of the next node to join.
     JoinNodes(Rc<[(Rc<str>, u32)]>, usize),
-    /// True for the initial placement, which then fits the strategy to the keys.
+    /// After an `initial` build, the strategy is also fitted to the keys.
     BuildTable(bool),
     LookUpKeys,
     /// Owners of duplicated keys assigned so far.
@@ -146,9 +146,9 @@ impl PlacementJob {
             let (before, from) = (bounded.steps(), self.assignments.len());
             let next = &positions[from..total.min(from + MIN_BATCH as usize)];
             let place =
-                |at: &u64| bounded.assign_row(*at, bound, &mut rows).unwrap_or(NodeId::WORLD);
+                |at: &u64| bounded.assign_row(*at, bound, &mut rows).unwrap_or(NO_OWNER);
             self.assignments.extend(next.iter().map(place));
-            *budget = budget.saturating_sub(16 * next.len() as u64 + bounded.steps() - before);
+            *budget = budget.saturating_sub(ASSIGN_COST * next.len() as u64 + bounded.steps() - before);
         }
         if self.assignments.len() == total {
             self.stage = Stage::Done;

@@ -42,7 +42,7 @@ impl Placement for Jump {
         let mut owners = Owners::NONE;
         let (len, mut key) = (self.nodes.len() as u32, hashed.position);
         // Rehash the key for each further replica.
-        for _ in 0..64 * count {
+        for _ in 0..crate::REHASH_ATTEMPTS_PER_REPLICA * count {
             if len == 0 || owners.len() >= count.min(len as usize) {
                 return owners;
             }

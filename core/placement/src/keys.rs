@@ -7,7 +7,9 @@ use shardlab_base::hash::HashFunction;
 /// Keys in insertion order; duplicates are allowed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct KeySet {
+    /// All keys, concatenated.
     bytes: Vec<u8>,
+    /// End offset of each key in `bytes`.
     ends: Vec<u32>,
     positions: Vec<u64>,
     sorted_sample: Vec<u32>,

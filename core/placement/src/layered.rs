@@ -24,9 +24,9 @@ pub enum PartitionMethod {
 }
 
 tagged!(PartitionMethod {
-    0 Values(a),
-    1 From(a),
-    2 Hash(a),
+    0 Values(values),
+    1 From(bounds),
+    2 Hash(count),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -54,7 +54,7 @@ impl PartitionLevel {
         self.len() == 0
     }
 
-    /// Which of its partitions a value belongs to.
+    /// Index of the partition that contains `value`.
     #[must_use]
     pub fn find(&self, value: &[u8]) -> u32 {
         match &self.method {
@@ -124,10 +124,10 @@ impl Layered {
         let known: Vec<Option<usize>> = self.levels.iter().map(known).collect();
         let may_match = |partition: &usize| {
             let mut number = *partition;
-            self.levels.iter().zip(&known).rev().all(|(level, known)| {
+            self.levels.iter().zip(&known).rev().all(|(level, fixed)| {
                 let at = number % level.len() as usize;
                 number /= level.len() as usize;
-                known.is_none_or(|known| known == at)
+                fixed.is_none_or(|fixed| fixed == at)
             })
         };
         let partition_owners = self.table.partitions();

@@ -89,6 +89,12 @@ use keys::KeySet;
 use shardlab_base::NodeId;
 use shardlab_base::hash::HashFunction;
 
+/// Sentinel for a key, slot or partition that no node owns.
+pub const NO_OWNER: NodeId = NodeId::WORLD;
+
+/// Limits the search for distinct replicas by rehashing; any still missing are taken in node order.
+const REHASH_ATTEMPTS_PER_REPLICA: usize = 64;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeSpec<'a> {
     pub node: NodeId,
@@ -125,7 +131,7 @@ pub trait Placement {
         false
     }
 
-    /// Appends the owner of each key in `range`, or `NodeId::WORLD` if it has none. A trait method,
+    /// Appends the owner of each key in `range`, or `NO_OWNER` if it has none. A trait method,
     /// so that the loop is monomorphized per strategy.
     fn place_keys(
         &self,
@@ -133,7 +139,7 @@ pub trait Placement {
         range: core::ops::Range<usize>,
         assignments: &mut Vec<NodeId>,
     ) {
-        let node = |key| self.owner(key).unwrap_or(NodeId::WORLD);
+        let node = |key| self.owner(key).unwrap_or(NO_OWNER);
         if self.needs_key_bytes() {
             assignments.extend(range.map(|at| node(keys.hashed_key(at))));
         } else {
@@ -144,8 +150,8 @@ pub trait Placement {
         }
     }
 
-    /// The node's share of the hash space, in millionths; of keys or values for strategies that do
-    /// not hash.
+    /// The node's share of the hash space, in parts per million. Strategies that do not hash report
+    /// its share of the keys or listed values.
     fn share(&self, node: NodeId) -> u32;
 
     /// Size of the routing state.

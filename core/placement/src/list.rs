@@ -2,7 +2,7 @@
 //!
 //! Suits data residency and locality, but does not balance load.
 
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -94,8 +94,8 @@ impl Placement for List {
         self.nodes.retain(|other| *other != node);
         let mut successors = self.nodes.iter().cycle();
         for (_, owner) in self.values.iter_mut().filter(|(_, owner)| *owner == node) {
-            *owner = successors.next().copied().unwrap_or(NodeId::WORLD);
+            *owner = successors.next().copied().unwrap_or(NO_OWNER);
         }
-        self.values.retain(|(_, owner)| *owner != NodeId::WORLD);
+        self.values.retain(|(_, owner)| *owner != NO_OWNER);
     }
 }

@@ -22,7 +22,7 @@ pub fn populate(size: u32, permutations: &[(u32, u32)], weights: &[u32]) -> Vec<
     builder.table
 }
 
-/// Larger tables do not fit in the CPU cache.
+/// Tables with more slots do not fit in the CPU cache and are built with an occupancy bitmap.
 const BITMAP_THRESHOLD: u32 = 1 << 18;
 
 /// Populates a table incrementally; five million slots take about a second.
@@ -37,6 +37,7 @@ struct TableBuilder {
     equal_weights: bool,
     /// Each node's next slot to probe.
     next: Vec<u32>,
+    /// Accumulated weight of each node; claiming a slot costs `max_weight`.
     credit: Vec<u32>,
     /// The node whose turn is next.
     node: usize,
@@ -69,7 +70,7 @@ impl TableBuilder {
         }
     }
 
-    /// `BITS` selects the bitmap. Loop state is copied to locals to keep it in registers.
+    /// `USE_BITMAP` selects the bitmap. Loop state is copied to locals to keep it in registers.
     fn fill_slots<const BITS: bool>(&mut self, work: &mut u64) -> bool {
         let Self { table, taken, skips, weights, next, credit, .. } = self;
         let (size, max_weight, equal_weights) =
@@ -122,6 +123,7 @@ pub fn next_prime(number: u32) -> u32 {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Maglev {
     size: u32,
+    /// (ID, name, weight) of each node, sorted by name.
     nodes: Vec<(NodeId, String, u32)>,
     table: Vec<NodeId>,
     builder: Option<TableBuilder>,

@@ -4,6 +4,7 @@ use super::keys::KeySet;
 use super::layered::Layered;
 use super::preset::PresetRing;
 use super::ring::{HashSpace, shares};
+use super::strategy::{CHANGE_OVERHEAD, LOOP_OVERHEAD, REHASH_LOOKUP, TABLE_LOOKUP};
 use super::{
     Anchor, Bounded, Directory, HashedKey, Jump, List, Maglev, ManualRing, Modulo, MultiProbe,
     NodeSpec, Owners, Placement, Range, Rendezvous, Ring, Skeleton, Slots, Strategy,
@@ -118,17 +119,18 @@ impl PlacementMap {
     #[must_use]
     pub fn lookup_cost(&self) -> u64 {
         match self {
-            Self::Rendezvous(_) => self.memory_bytes() / 16 + 4,
-            Self::MultiProbe(probe) => 16 * u64::from(probe.probes()) + 4,
-            Self::Skeleton(_) | Self::Jump(_) | Self::Anchor(_) => 64,
-            _ => 16,
+            // One visit per node; each node occupies 16 bytes.
+            Self::Rendezvous(_) => self.memory_bytes() / 16 + LOOP_OVERHEAD,
+            Self::MultiProbe(probe) => TABLE_LOOKUP * u64::from(probe.probes()) + LOOP_OVERHEAD,
+            Self::Skeleton(_) | Self::Jump(_) | Self::Anchor(_) => REHASH_LOOKUP,
+            _ => TABLE_LOOKUP,
         }
     }
 
     /// Approximate cost of a join or leave, excluding deferred rebuilds.
     #[must_use]
     pub fn change_cost(&self) -> u64 {
-        64 + match self {
+        CHANGE_OVERHEAD + match self {
             Self::Maglev(_) => 0,
             Self::Layered(_) | Self::Slots(_) => 2 * self.partition_owners().len() as u64,
             Self::Directory(_) => self.memory_bytes(),

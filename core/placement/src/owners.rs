@@ -1,5 +1,6 @@
 //! The replica set of a key.
 
+use super::NO_OWNER;
 use shardlab_base::NodeId;
 
 /// An inline list of distinct nodes, primary first.
@@ -13,7 +14,7 @@ impl Owners {
     /// Maximum replication factor.
     pub const MAX: usize = 8;
 
-    pub const NONE: Self = Self { nodes: [NodeId::WORLD; Self::MAX], len: 0 };
+    pub const NONE: Self = Self { nodes: [NO_OWNER; Self::MAX], len: 0 };
 
     #[must_use]
     pub fn one(node: NodeId) -> Self {

@@ -11,7 +11,7 @@ use shardlab_base::NodeId;
 use shardlab_base::hash::md5;
 
 /// libketama's points for (address, memory) pairs: on average 40 digests per server, four points
-/// per digest. Shares use `f32`, as the library does.
+/// per digest. Returns sorted (position, server index) pairs. Shares use `f32`, as in libketama.
 #[must_use]
 pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
     let memory: u128 = servers.iter().map(|(_, memory)| u128::from(*memory)).sum();
@@ -33,6 +33,7 @@ pub fn ketama_points(servers: &[(&str, u64)]) -> Vec<(u32, usize)> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PresetRing {
     ring: Ring,
+    /// (ID, name, weight) of each node.
     nodes: Vec<(NodeId, String, u32)>,
 }
 
@@ -111,6 +112,7 @@ impl Placement for PresetRing {
                 // A new token bisects the widest arc.
                 let mut points = self.ring.points().to_vec();
                 let mut before = points.last().map_or(0, |(last, _)| *last);
+                // (length, midpoint)
                 let mut widest = (0, 0);
                 for (point, _) in &points {
                     let arc = point.wrapping_sub(before);

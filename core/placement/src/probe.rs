@@ -72,6 +72,7 @@ impl Placement for MultiProbe {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // An 8-byte position and a 4-byte node ID per point.
         12 * self.ring.points().len() as u64
     }
 

@@ -18,10 +18,10 @@ pub enum ColumnPredicate {
 }
 
 tagged!(ColumnPredicate {
-    0 In(a),
-    1 AtLeast(a),
-    2 Below(a),
-    3 NotIn(a),
+    0 In(values),
+    1 AtLeast(min),
+    2 Below(limit),
+    3 NotIn(values),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -53,7 +53,7 @@ pub fn prune(levels: &[PartitionLevel], conditions: &[Condition]) -> PruningPlan
     let levels: Vec<PrunedLevel> =
         levels.iter().map(|level| prune_level(level, conditions)).collect();
     let product =
-        |f: &dyn Fn(&PrunedLevel) -> u32| levels.iter().fold(1_u32, |n, l| n.saturating_mul(f(l)));
+        |count: &dyn Fn(&PrunedLevel) -> u32| levels.iter().map(count).fold(1, u32::saturating_mul);
     let (touched, total) =
         (product(&|left| left.remaining.len() as u32), product(&|left| left.total));
     PruningPlan { levels, touched, total }
@@ -61,17 +61,17 @@ pub fn prune(levels: &[PartitionLevel], conditions: &[Condition]) -> PruningPlan
 
 fn prune_level(level: &PartitionLevel, conditions: &[Condition]) -> PrunedLevel {
     let mut remaining: Vec<u32> = (0..level.len()).collect();
-    let mut reason = String::from("no condition on it");
+    let mut reason = String::from("no predicate on this column");
     let tests = conditions.iter().filter(|condition| condition.column == level.column);
     for Condition { predicate, .. } in tests {
         let before = remaining.len();
         remaining.retain(|number| may_match(level, *number, predicate));
         reason = match (&level.method, remaining.len() < before) {
-            (_, true) => String::from("only these can hold an answer"),
+            (_, true) => String::from("only these can match"),
             (PartitionMethod::Hash(_), false) => {
-                String::from("a hash tells nothing about neighbours")
+                String::from("hash partitions are pruned only by equality")
             }
-            (_, false) => String::from("the condition excludes none"),
+            (_, false) => String::from("the predicate excludes no partition"),
         };
     }
     let remaining =
@@ -185,16 +185,16 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
     }
     let mut tokens = tokens.iter().map(|token| token.trim_matches(['"', '\''])).peekable();
     let mut conditions = Vec::new();
-    let example = "such as: region = eu and month >= 2026-03";
+    let example = "for example, `region = eu and month >= 2026-03`";
     while let Some(column) = tokens.next() {
         let column: Rc<str> = column.into();
         let Some(operator) = tokens.next() else {
-            return Err(format!("{column} stands alone; {example}"));
+            return Err(format!("expected an operator after `{column}`, found end of line; {example}"));
         };
         let negated = operator == "not";
         let operator = if negated { tokens.next().unwrap_or("") } else { operator };
         let mut value = |what: &str| {
-            tokens.next().map(Rc::<str>::from).ok_or_else(|| format!("{what} what? {example}"))
+            tokens.next().map(Rc::<str>::from).ok_or_else(|| format!("expected a value after `{what}`, found end of line; {example}"))
         };
         let one = |value: Rc<str>| -> Rc<[Rc<str>]> { Rc::from([value]) };
         let predicate = match operator {
@@ -207,7 +207,7 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
             "<=" => ColumnPredicate::Below(format!("{}\0", value("<=")?).into()),
             "in" => {
                 if tokens.next_if_eq(&"(").is_none() {
-                    return Err(String::from("A list stands in brackets: region in (eu, us)"));
+                    return Err(String::from("expected `(` after `in`; for example, `region in (eu, us)`"));
                 }
                 let mut values = Vec::new();
                 loop {
@@ -215,7 +215,7 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
                         Some(")") => break,
                         Some(",") => {}
                         Some(value) => values.push(Rc::from(value)),
-                        None => return Err(String::from("The list has no closing bracket.")),
+                        None => return Err(String::from("expected `)`, found end of line")),
                     }
                 }
                 if negated {
@@ -224,13 +224,13 @@ pub fn parse_conditions(text: &str) -> Result<Vec<Condition>, String> {
                     ColumnPredicate::In(values.into())
                 }
             }
-            other => return Err(format!("\"{other}\" is not one of: = != < <= > >= in")),
+            other => return Err(format!("expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`")),
         };
         conditions.push(Condition { column, predicate });
         match tokens.next() {
             None => break,
             Some("and") => {}
-            Some(other) => return Err(format!("Conditions are joined by and, not \"{other}\".")),
+            Some(other) => return Err(format!("expected `and` or end of line, found `{other}`")),
         }
     }
     Ok(conditions)
@@ -265,7 +265,7 @@ mod tests {
     }
 
     fn touched(text: &str) -> (u32, u32) {
-        let found = prune(&levels(), &parse_conditions(text).expect("it is a question"));
+        let found = prune(&levels(), &parse_conditions(text).expect("conditions should parse"));
         (found.touched, found.total)
     }
 
@@ -288,7 +288,7 @@ mod tests {
         ] {
             assert_eq!(touched(text), (wanted, 128), "{text}");
         }
-        let tree = prune(&levels(), &parse_conditions("region = eu").expect("a question")).render();
+        let tree = prune(&levels(), &parse_conditions("region = eu").expect("conditions should parse")).render();
         assert!(
             tree.starts_with("read 32 of 128 partitions\n└ region: 1 of 4 (eu), only"),
             "{tree}"

@@ -4,7 +4,7 @@
 //! the map.
 
 use super::keys::KeySet;
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
@@ -19,6 +19,7 @@ pub struct RangePartition {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Range {
     partitions: Vec<RangePartition>,
+    /// (node, weight) pairs, sorted by node.
     nodes: Vec<(NodeId, u32)>,
     /// Sorted key sample for estimating range sizes.
     sample: Rc<Vec<Rc<[u8]>>>,
@@ -39,7 +40,7 @@ impl Range {
         starts.sort();
         starts.dedup();
         let partitions =
-            starts.into_iter().map(|start| RangePartition { start, node: NodeId::WORLD });
+            starts.into_iter().map(|start| RangePartition { start, node: NO_OWNER });
         Self {
             partitions: partitions.collect(),
             ranges_per_node: ranges_per_node.max(1) as usize,
@@ -94,7 +95,7 @@ impl Range {
         first..end.max(first + 1).min(self.partitions.len())
     }
 
-    /// Starts a new range at `at` on the same node. Returns false if one already starts there.
+    /// Starts a new range at `split_key` on the same node. Returns false if one starts there.
     pub fn split(&mut self, at: &[u8]) -> bool {
         let index = self.find(at);
         match self.partitions.get(index) {
@@ -107,7 +108,7 @@ impl Range {
         }
     }
 
-    /// Joins the range that begins with a key to the one before it. False if there is none.
+    /// Merges the range starting at `split_key` into its predecessor. Returns false if none does.
     pub fn merge(&mut self, at: &[u8]) -> bool {
         let index = self.find(at);
         let exists = index > 0
@@ -186,6 +187,7 @@ impl Range {
         let wanted = (self.sample.len() as u64 * u64::from(owned) / total_weight.max(1)) as usize;
         // Ranges whose tail is a single hot key.
         let mut unsplittable: Vec<Rc<[u8]>> = Vec::new();
+        // The iteration limit only guarantees termination.
         for _ in 0..4 * self.nodes.len() + self.partitions.len() {
             let sizes = self.sizes();
             let load = |node: NodeId| -> usize {
@@ -220,7 +222,7 @@ impl Range {
                     .iter()
                     .find(|key| **key != last_retained)
                     .cloned();
-                if cut.is_some_and(|cut| self.split(&cut)) {
+                if cut.is_some_and(|key| self.split(&key)) {
                     self.partitions[at + 1].node = node;
                 } else if missing * 2 < wanted
                     || self.sample[end - sizes[at]] == last_retained
@@ -250,7 +252,7 @@ impl Placement for Range {
 
     fn owner(&self, key: HashedKey<'_>) -> Option<NodeId> {
         let partition = self.partitions.get(self.find(key.key))?;
-        (partition.node != NodeId::WORLD).then_some(partition.node)
+        (partition.node != NO_OWNER).then_some(partition.node)
     }
 
     fn needs_key_bytes(&self) -> bool {
@@ -264,7 +266,7 @@ impl Placement for Range {
         assignments: &mut Vec<NodeId>,
     ) {
         let node =
-            |at: usize| self.partitions.get(at).map_or(NodeId::WORLD, |partition| partition.node);
+            |at: usize| self.partitions.get(at).map_or(NO_OWNER, |partition| partition.node);
         assignments.extend(self.find_all(keys, range).map(node));
     }
 
@@ -284,7 +286,7 @@ impl Placement for Range {
         self.nodes.push((spec.node, spec.weight.max(1)));
         self.nodes.sort();
         let has_unassigned =
-            self.partitions.iter().any(|partition| partition.node == NodeId::WORLD);
+            self.partitions.iter().any(|partition| partition.node == NO_OWNER);
         if has_unassigned || (is_new && self.sample.is_empty()) {
             // Without a sample, assign ranges evenly in order.
             let (partitions, nodes) = (self.partitions.len(), &self.nodes);
@@ -300,7 +302,7 @@ impl Placement for Range {
         self.nodes.retain(|(other, _)| *other != node);
         for at in 0..self.partitions.len() {
             if self.partitions[at].node == node {
-                let successor = self.least_loaded().unwrap_or(NodeId::WORLD);
+                let successor = self.least_loaded().unwrap_or(NO_OWNER);
                 self.partitions[at].node = successor;
             }
         }

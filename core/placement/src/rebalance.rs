@@ -24,7 +24,7 @@ pub struct Member<G> {
 struct Quota<G> {
     group: G,
     current: u64,
-    /// Its fair share, rounded down.
+    /// The group's proportional share, rounded down.
     floor: u64,
     remainder: u64,
 }
@@ -110,7 +110,7 @@ mod tests {
     }
 
     fn random_case(rng: &mut Rng, shards: u64, groups: u64) -> (Owners, Vec<Member<u32>>) {
-        // Some owners have gone, some shards have none yet.
+        // Includes unassigned shards and owners that are no longer members.
         let owner = |rng: &mut Rng| Some(rng.below(groups + 2) as u32).filter(|group| *group > 0);
         let owners = (0..rng.between(1, shards)).map(|_| owner(rng)).collect();
         let capacities: Vec<u32> = (0..groups)
@@ -119,7 +119,7 @@ mod tests {
         (owners, members(&capacities))
     }
 
-    /// The fewest moves to any fair state, found by trying all.
+    /// The fewest moves to any fair assignment, by exhaustive search.
     fn min_moves(before: &[Option<u32>], members: &[Member<u32>]) -> usize {
         let base = members.len();
         let all = (0..base.pow(before.len() as u32)).map(|number| {
@@ -185,7 +185,7 @@ mod tests {
         assert_eq!(moves(&owners, &two), 5);
         let three = rebalance(&two, &members(&[1, 1, 1]));
         assert_eq!(moves(&two, &three), 3);
-        // Only what the second group had finds another owner.
+        // Draining group 2 moves only its own shards.
         let gone = rebalance(&three, &members(&[1, 0, 1]));
         let had = three.iter().filter(|owner| **owner == Some(2)).count();
         assert_eq!(moves(&three, &gone), had);

@@ -5,7 +5,7 @@
 //! Schomaker, 2005).
 
 use super::keys::KeySet;
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 use shardlab_base::hash::{HashFunction, mix};
@@ -31,7 +31,7 @@ const ATANH_COEFFICIENTS: [f64; 9] = [
 pub fn ln_unit(bits: u64) -> f64 {
     let bits = bits | 1;
     let zeros = bits.leading_zeros();
-    // The leading one and 52 bits behind it are a number from 1 to 2.
+    // The leading one and the next 52 bits form a mantissa in [1, 2).
     let mantissa = (bits << zeros) >> 11;
     let mut number = mantissa as f64 / (1_u64 << 52) as f64;
     let mut power = -f64::from(zeros) - 1.0;
@@ -39,9 +39,10 @@ pub fn ln_unit(bits: u64) -> f64 {
         number /= 2.0;
         power += 1.0;
     }
+    // ln(x) = 2·atanh(s), where s = (x - 1) / (x + 1).
     let s = (number - 1.0) / (number + 1.0);
     let square = s * s;
-    // Horner's rule over 1/17, 1/15 … 1: what is left out is below one in 10^14.
+    // Horner's rule; the truncation error is below 1e-14.
     let sum = ATANH_COEFFICIENTS.iter().fold(0.0, |sum, term| sum * square + term);
     power * core::f64::consts::LN_2 + 2.0 * s * sum
 }
@@ -75,7 +76,8 @@ pub struct Rendezvous {
 impl Rendezvous {
     /// The `count` highest-scoring nodes, best first.
     fn top_nodes(&self, position: u64, count: usize) -> Owners {
-        let mut best: [(f64, u64, NodeId); Owners::MAX] = [(-1.0, 0, NodeId::WORLD); Owners::MAX];
+        // (score, hash as tie-breaker, node), in descending order.
+        let mut best: [(f64, u64, NodeId); Owners::MAX] = [(-1.0, 0, NO_OWNER); Owners::MAX];
         let wanted = count.min(self.nodes.len()).min(Owners::MAX);
         if wanted == 0 {
             return Owners::NONE;
@@ -113,7 +115,7 @@ impl Placement for Rendezvous {
             return self.top_nodes(hashed.position, 1).as_slice().first().copied();
         }
         // Branch-free maximum, since the comparison is unpredictable.
-        let (mut best, mut highest) = (NodeId::WORLD, 0);
+        let (mut best, mut highest) = (NO_OWNER, 0);
         for candidate in self.nodes.as_slice() {
             let hash = mix(hashed.position ^ candidate.seed);
             best = if hash >= highest { candidate.node } else { best };
@@ -134,10 +136,10 @@ impl Placement for Rendezvous {
                 let hashed_keys =
                     positions.iter().map(|position| HashedKey { position: *position, key: &[] });
                 assignments
-                    .extend(hashed_keys.map(|hashed| self.owner(hashed).unwrap_or(NodeId::WORLD)));
+                    .extend(hashed_keys.map(|hashed| self.owner(hashed).unwrap_or(NO_OWNER)));
                 continue;
             }
-            let mut best = [(0, NodeId::WORLD); BATCH_SIZE];
+            let mut best = [(0, NO_OWNER); BATCH_SIZE];
             for candidate in &self.nodes {
                 for (best, position) in best.iter_mut().zip(positions) {
                     let hash = mix(position ^ candidate.seed);
@@ -181,7 +183,7 @@ mod tests {
     #[test]
     #[expect(
         clippy::disallowed_methods,
-        reason = "the host's logarithm is what ours is held against"
+        reason = "`f64::ln` is the reference for this test"
     )]
     fn ln_matches_std() {
         for bits in [1, 3, u64::MAX, u64::MAX / 2, u64::MAX / 3, 1 << 40, 0x1234_5678_9abc_def0] {
@@ -193,13 +195,13 @@ mod tests {
     #[test]
     fn score_bound_never_skips_a_winner() {
         for round in 0..200_000_u64 {
-            let (one, other) = (mix(round), mix(round ^ 0x5a5a_0000));
+            let (hash_a, hash_b) = (mix(round), mix(round ^ 0x5a5a_0000));
             // Include variates near 1 and near each other, where scores are close.
-            let one = if round % 3 == 0 { !(one >> (round % 64)) } else { one };
-            let other = if round % 5 == 0 { one.wrapping_add(round % 7) } else { other };
+            let hash_a = if round % 3 == 0 { !(hash_a >> (round % 64)) } else { hash_a };
+            let hash_b = if round % 5 == 0 { hash_a.wrapping_add(round % 7) } else { hash_b };
             let (light, heavy) = (1 + (round % 300) as u32, 1 + (round % 7_000) as u32);
-            if score(one, light) >= score(other, heavy) {
-                assert!(may_reach(one, light, score(other, heavy)), "{one} {other}");
+            if score(hash_a, light) >= score(hash_b, heavy) {
+                assert!(may_reach(hash_a, light, score(hash_b, heavy)), "{hash_a} {hash_b}");
             }
         }
         assert!(may_reach(0, 1, -1.0) && !may_reach(1 << 63, 100, 1e5));
@@ -215,7 +217,7 @@ mod tests {
             let mut nodes = Rendezvous::default();
             let mut assignments = Vec::new();
             nodes.place_keys(&keys, 0..70, &mut assignments);
-            assert_eq!(assignments, [NodeId::WORLD; 70]);
+            assert_eq!(assignments, [NO_OWNER; 70]);
             for (number, name) in (0..).zip(["n1", "n2", "n3"]) {
                 let weight = if number == 1 { weight } else { 100 };
                 nodes.join(&NodeSpec { node: NodeId(number), name, weight });

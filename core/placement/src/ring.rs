@@ -5,7 +5,7 @@
 //! Points are stored sorted and indexed by their top bits, so a lookup takes expected constant
 //! time. A join merges its points in without sorting again.
 
-use super::{HashedKey, NodeSpec, Owners, Placement};
+use super::{NO_OWNER, HashedKey, NodeSpec, Owners, Placement};
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::vec::Vec;
@@ -24,15 +24,15 @@ pub enum HashSpace {
     Md5,
     /// The first four MD5 bytes, little-endian, as in libketama.
     Ketama,
-    /// Cassandra's Murmur3 tokens; nodes lie at even distances.
+    /// Cassandra's `Murmur3Partitioner`, with evenly spaced initial tokens.
     Cassandra,
-    /// Cassandra's older MD5 tokens.
+    /// Cassandra's older, MD5-based `RandomPartitioner`.
     Random,
 }
 
 tagged!(HashSpace {
-    0 Wide(a),
-    1 Short(a),
+    0 Wide(function),
+    1 Short(function),
     2 Md5,
     3 Ketama,
     4 Cassandra,
@@ -77,6 +77,7 @@ pub struct Ring {
     entries: Vec<(u64, NodeId)>,
     /// For each bucket of positions, the first entry at or after its start.
     index: Vec<u32>,
+    /// Right shift that turns a position into its index bucket.
     shift: u32,
     min_index_bits: u32,
     nodes: Vec<NodeId>,
@@ -177,10 +178,10 @@ impl Ring {
     pub fn owner_at(&self, position: u64) -> Option<NodeId> {
         // The sentinel handles wraparound.
         let node = self.entries.as_slice()[self.successor_index(position)].1;
-        (node != NodeId::WORLD).then_some(node)
+        (node != NO_OWNER).then_some(node)
     }
 
-    /// How far it is clockwise from a position to the next point.
+    /// Clockwise distance from `position` to the next point.
     #[must_use]
     #[inline(always)]
     pub fn distance(&self, position: u64) -> u64 {
@@ -236,7 +237,7 @@ impl Ring {
             }
         }
         self.index.resize(1 << bits, len as u32);
-        let sentinel = self.entries.first().map_or(NodeId::WORLD, |(_, node)| *node);
+        let sentinel = self.entries.first().map_or(NO_OWNER, |(_, node)| *node);
         self.entries.push((u64::MAX, sentinel));
     }
 
@@ -326,7 +327,7 @@ impl Placement for Ring {
     }
 
     fn memory_bytes(&self) -> u64 {
-        // A position of eight bytes and a node of four for each point, and the index.
+        // 12 bytes per point (position and node ID), 4 per index bucket.
         12 * self.len() as u64 + 4 * self.index.len() as u64
     }
 
@@ -400,7 +401,7 @@ mod tests {
 
     #[test]
     fn the_first_point_clockwise_owns_and_the_end_wraps() {
-        // Points at 0, 25, 50 and 75 per cent of the circle; a fifth at 60 takes 50 to 60 only.
+        // Points at 0, 25, 50 and 75% of the ring; a fifth at 60% takes over only 50-60%.
         let space = HashSpace::Wide(HashFunction::Xxh3);
         let quarter = 1_u64 << 62;
         let points: Vec<(u64, NodeId)> =

@@ -13,6 +13,7 @@ use shardlab_base::hash::{HashFunction, mix};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Skeleton {
     fanout: usize,
+    /// The leaves, as (ID, hash seed, weight).
     nodes: Vec<(NodeId, u64, u32)>,
     /// Prefix sums of node weights, ending with the total.
     prefix_weights: Vec<u64>,
@@ -91,7 +92,7 @@ impl Placement for Skeleton {
         let mut owners = Owners::NONE;
         let wanted = count.min(self.nodes.len());
         let mut key = hashed.position;
-        for _ in 0..64 * count {
+        for _ in 0..crate::REHASH_ATTEMPTS_PER_REPLICA * count {
             if owners.len() >= wanted {
                 return owners;
             }
@@ -116,6 +117,7 @@ impl Placement for Skeleton {
     }
 
     fn memory_bytes(&self) -> u64 {
+        // Per node: ID, seed, weight and prefix sum.
         24 * self.nodes.len() as u64
     }
 

@@ -53,7 +53,7 @@ pub enum Strategy {
         /// A range with more keys than this is split.
         split_threshold: Option<u32>,
     },
-    /// The first part of a key decides, by a table.
+    /// List partitioning on the first colon-separated part of the key.
     List {
         /// Values, each with the name of its node.
         values: Rc<[(Rc<str>, Rc<str>)]>,
@@ -63,7 +63,7 @@ pub enum Strategy {
         /// The levels, the outermost first.
         levels: Rc<[PartitionLevel]>,
     },
-    /// An entry for each tenant.
+    /// A lookup table with one entry per tenant.
     Directory,
 }
 
@@ -84,6 +84,16 @@ tagged!(Strategy {
     13 Layered { levels },
     14 Directory,
 });
+
+// Rough costs in work units: visits to a node, point or slot.
+/// Fixed overhead of a join or leave.
+pub(crate) const CHANGE_OVERHEAD: u64 = 64;
+/// One table read or indexed search.
+pub(crate) const TABLE_LOOKUP: u64 = 16;
+/// A lookup that hashes the key repeatedly.
+pub(crate) const REHASH_LOOKUP: u64 = 64;
+/// Fixed overhead of a lookup that loops over nodes or probes.
+pub(crate) const LOOP_OVERHEAD: u64 = 4;
 
 /// Estimated work in visits to a node, point or slot, used to reject oversized placements up front.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -129,24 +139,24 @@ impl Strategy {
             // Populating takes about log(size) random probes per slot.
             Self::Maglev { size } => {
                 let fill = 40 * u64::from(*size) + nodes;
-                PlacementCost { build: fill, change: fill, lookup: 16 }
+                PlacementCost { build: fill, change: fill, lookup: TABLE_LOOKUP }
             }
-            Self::Ring { vnodes, .. } => one_by_one(nodes * u64::from(*vnodes) + 64, 16),
+            Self::Ring { vnodes, .. } => one_by_one(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP),
             // Less slack means more full nodes to skip.
             Self::Bounded { vnodes, slack_percent } => {
                 let passed = 1_000 / u64::from(*slack_percent).pow(2).max(1);
-                one_by_one(nodes * u64::from(*vnodes) + 64, 16 + passed)
+                one_by_one(nodes * u64::from(*vnodes) + CHANGE_OVERHEAD, TABLE_LOOKUP + passed)
             }
-            Self::Rendezvous => one_by_one(nodes + 64, nodes + 4),
-            Self::MultiProbe { probes } => one_by_one(nodes + 64, 16 * u64::from(*probes) + 4),
-            Self::Skeleton { .. } | Self::Jump | Self::Anchor { .. } => one_by_one(nodes + 64, 64),
-            Self::Slots { count, .. } => one_by_one(2 * u64::from(*count) + 64, 16),
+            Self::Rendezvous => one_by_one(nodes + CHANGE_OVERHEAD, nodes + LOOP_OVERHEAD),
+            Self::MultiProbe { probes } => one_by_one(nodes + CHANGE_OVERHEAD, TABLE_LOOKUP * u64::from(*probes) + LOOP_OVERHEAD),
+            Self::Skeleton { .. } | Self::Jump | Self::Anchor { .. } => one_by_one(nodes + CHANGE_OVERHEAD, REHASH_LOOKUP),
+            Self::Slots { count, .. } => one_by_one(2 * u64::from(*count) + CHANGE_OVERHEAD, TABLE_LOOKUP),
             Self::Modulo
             | Self::ManualRing { .. }
             | Self::Range { .. }
             | Self::List { .. }
             | Self::Layered { .. }
-            | Self::Directory => one_by_one(nodes + 64, 16),
+            | Self::Directory => one_by_one(nodes + CHANGE_OVERHEAD, TABLE_LOOKUP),
         }
     }
 

@@ -1,12 +1,13 @@
 //! Maps fixed partitions to weighted nodes with minimal movement.
 
-use super::Owners;
+use super::{NO_OWNER, Owners};
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PartitionTable {
     partitions: Vec<NodeId>,
+    /// (node, weight) pairs, in join order.
     nodes: Vec<(NodeId, u32)>,
 }
 
@@ -14,7 +15,7 @@ impl PartitionTable {
     #[must_use]
     pub fn new(partitions: u32) -> Self {
         Self {
-            partitions: alloc::vec![NodeId::WORLD; partitions.max(1) as usize],
+            partitions: alloc::vec![NO_OWNER; partitions.max(1) as usize],
             nodes: Vec::new(),
         }
     }
@@ -27,7 +28,7 @@ impl PartitionTable {
 
     #[must_use]
     pub fn node(&self, partition: usize) -> Option<NodeId> {
-        self.partitions.get(partition).copied().filter(|node| *node != NodeId::WORLD)
+        self.partitions.get(partition).copied().filter(|node| *node != NO_OWNER)
     }
 
     /// The partition's owner, followed by the next nodes in join order as replicas.
@@ -83,7 +84,7 @@ impl PartitionTable {
         let len = self.partitions.len() as u64;
         let total_weight: u64 = self.nodes.iter().map(|(_, weight)| u64::from(*weight)).sum();
         if total_weight == 0 {
-            self.partitions.fill(NodeId::WORLD);
+            self.partitions.fill(NO_OWNER);
             return;
         }
         // Largest remainder method; ties go to the earlier node.
@@ -157,7 +158,7 @@ mod tests {
         table.leave(NodeId(0));
         let moved =
             before.partitions().iter().zip(table.partitions()).filter(|(old, new)| old != new);
-        // 67 and 33 of a hundred: n2 gains 8, n3 gains 17, and nothing else moves.
+        // Quotas become 33 and 67: node 1 gains 8, node 2 gains 17, and nothing else moves.
         assert_eq!(moved.count(), 25);
         table.leave(NodeId(1));
         table.leave(NodeId(2));

@@ -55,7 +55,7 @@ impl<T> HintStore<T> {
     }
 
     /// Returns the hint's ID, or `None` if the store is full; a rejected hint must not count
-    /// towards a quorum. `since` may lie in the future, so that a hint that does count never
+    /// towards a quorum. `ttl_start` may lie in the future, so that a hint that does count never
     /// expires.
     pub fn store(&mut self, target: NodeId, payload: T, (since, now): (Time, Time)) -> Option<u64> {
         self.expire(now);
@@ -83,7 +83,7 @@ impl<T> HintStore<T> {
     /// Replaces a hint's payload, preserving its ID and age.
     pub fn replace(&mut self, id: u64, payload: T) {
         let at = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
-        if let Some(hint) = at.ok().and_then(|at| self.entries.get_mut(at)) {
+        if let Some(hint) = at.ok().and_then(|index| self.entries.get_mut(index)) {
             hint.payload = payload;
         }
     }
@@ -91,7 +91,7 @@ impl<T> HintStore<T> {
     /// Removes a delivered hint. Returns whether it was still stored.
     pub fn acknowledge(&mut self, id: u64) -> bool {
         let at = self.entries.binary_search_by(|hint| hint.id.cmp(&id));
-        at.is_ok_and(|at| self.entries.remove(at).is_some())
+        at.is_ok_and(|index| self.entries.remove(index).is_some())
     }
 
     #[must_use]
@@ -127,12 +127,13 @@ mod tests {
         let mut restored = HintStore::restored(8, Duration(100), entries.into_iter().rev());
         assert_eq!(restored.store(NodeId(2), 9, (Time(105), Time(105))), Some(ids[3] + 1));
         let left: Vec<u64> = restored.iter().map(|hint| hint.id).collect();
-        assert_eq!(left, [ids[2], ids[3], ids[3] + 1], "the first was too old");
+        assert_eq!(left, [ids[2], ids[3], ids[3] + 1], "the first hint should have expired");
         assert_eq!(restored.expired, 1);
     }
 
     #[test]
     fn matches_bounded_list_with_ttl() {
+        // Total hints expired, rejected and acknowledged.
         let mut counted = [0; 3];
         for seed in 0..300 {
             let mut rng = Rng::derive(seed, 6);

@@ -80,7 +80,7 @@ mod tests {
             }
             let quorum = ConsistencyLevel::Quorum.required_responses(replicas, replicas);
             assert!(quorum <= replicas && overlaps(quorum, quorum, replicas));
-            assert!(!overlaps(quorum - 1, quorum - 1, replicas), "it is the smallest");
+            assert!(!overlaps(quorum - 1, quorum - 1, replicas), "a majority should be the smallest self-intersecting quorum");
         }
     }
 

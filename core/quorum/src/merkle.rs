@@ -134,15 +134,15 @@ mod tests {
                     set.keys().copied().filter(|_| rng.bernoulli(10_000)).collect();
                 for position in changed {
                     let digest = rng.next_u64();
-                    let old = set.insert(position, digest).expect("it is there");
+                    let old = set.insert(position, digest).expect("the entry should exist");
                     tree.remove(position, old);
                     tree.add(position, digest);
                 }
             }
             let differs = |position: &u64| sets[0].get(position) != sets[1].get(position);
-            let all = sets.iter().flat_map(BTreeMap::keys).filter(|at| differs(at));
+            let all = sets.iter().flat_map(BTreeMap::keys).filter(|position| differs(position));
             let expected: BTreeSet<u32> = all.map(|position| left.leaf(*position)).collect();
-            let difference = left.difference(&right).expect("of one depth");
+            let difference = left.difference(&right).expect("the trees should have equal depths");
             assert!(expected.iter().eq(&difference.leaves), "seed {seed}");
             let bound = 2 * expected.len() as u32 * depth + 1;
             assert!(difference.compared <= bound, "seed {seed}: {difference:?} above {bound}");

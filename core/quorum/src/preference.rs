@@ -22,8 +22,8 @@ pub struct PreferenceList {
 }
 
 impl PreferenceList {
-    /// `walk` follows the ring from the key and may repeat nodes. Regions missing from
-    /// `replication_factors` get no replicas.
+    /// `walk` follows the ring from the key and may repeat nodes. `replication_factors` holds
+    /// `(region, replica count)` pairs; other regions get no replicas.
     #[must_use]
     pub fn from_ring_walk(
         walk: impl IntoIterator<Item = NodeId>,
@@ -116,15 +116,15 @@ mod tests {
                 }
             }
             assert_eq!(preference.replicas.iter().copied().collect::<BTreeSet<_>>(), expected);
-            assert_eq!(preference.replicas.len(), expected.len(), "seed {seed}: each once");
+            assert_eq!(preference.replicas.len(), expected.len(), "seed {seed}: duplicate replica");
             let first = |node: &NodeId| walk.iter().position(|visited| visited == node);
             for row in [&preference.replicas, &preference.fallbacks] {
-                assert!(row.is_sorted_by_key(first), "seed {seed}: in the order of the walk");
+                assert!(row.is_sorted_by_key(first), "seed {seed}: not in ring order");
             }
             let visited: BTreeSet<NodeId> = walk.iter().copied().collect();
             assert_eq!(preference.replicas.len() + preference.fallbacks.len(), visited.len());
         }
-        assert!(doubled > 100 && short > 100, "{doubled} {short}");
+        assert!(doubled > 100 && short > 100, "{doubled} reused racks, {short} undersized regions");
     }
 
     #[test]

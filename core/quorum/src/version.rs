@@ -115,8 +115,8 @@ impl<V: Clone> Siblings<V> {
         Some(dot)
     }
 
-    /// Applies a write with causal context `seen`. Returns false, changing nothing, if `dot` is
-    /// already covered.
+    /// Applies a write with the writer's causal `context`. Returns false, changing nothing, if
+    /// `dot` is already covered.
     pub fn apply(&mut self, seen: &VersionVector, dot: Dot, value: V) -> bool {
         if self.context.covers(dot) {
             return false;
@@ -323,7 +323,7 @@ mod tests {
             let client = round as usize % 2;
             replica.write(&seen[client], Actor(client as u64), round);
             assert!(replica.values().len() <= 2);
-            // Each reads before its partner has written again.
+            // Each client reads before the other's next write.
             seen[client] = replica.context().clone();
         }
     }
@@ -342,7 +342,7 @@ mod tests {
         assert_eq!(replica.sorted(), [9]);
     }
 
-    /// A write and its rank.
+    /// A last-write-wins timestamp and a write id.
     type Ranked = (u64, u32);
 
     fn rank(value: &Ranked) -> u64 {
@@ -364,7 +364,7 @@ mod tests {
                     let value = (last[at], write);
                     let dot =
                         replicas[at].write(&VersionVector::default(), Actor(at as u64), value);
-                    known[at].insert(dot.expect("numbers are left"), value.0);
+                    known[at].insert(dot.expect("the counter should not overflow"), value.0);
                 } else {
                     let (other, more) = (replicas[from].clone(), known[from].clone());
                     replicas[at].merge(&other);

@@ -2,7 +2,7 @@
 //!
 //! Raft orders opaque commands; an `App` interprets them. A `Replica` pairs a node with the
 //! application state: it applies committed entries, restores installed snapshots and compacts the
-//! log. The owner pulls results one at a time so that it can respond between them.
+//! log. The caller pulls results one at a time so that it can respond between them.
 //!
 //! Invariant: the state depends only on the log and the options, and each command is applied once.
 

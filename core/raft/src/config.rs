@@ -9,7 +9,7 @@ use shardlab_base::Duration;
 pub struct Config {
     /// Initial membership; empty for a node that joins later.
     pub members: Rc<Membership>,
-    /// Range from which each election timeout is drawn.
+    /// Minimum and maximum of the range from which each election timeout is drawn.
     pub election_timeout: (Duration, Duration),
     pub heartbeat_interval: Duration,
     /// Runs a pre-vote before incrementing the term (dissertation §9.6).
@@ -26,7 +26,7 @@ pub struct Config {
     pub max_inflight_bytes: u64,
     /// A single entry may exceed this limit.
     pub max_append_bytes: u64,
-    /// Proposals are rejected once this is exceeded, so one is always admitted.
+    /// Proposals are rejected only once this is exceeded, so an oversized one can still commit.
     pub max_uncommitted_bytes: u64,
     pub snapshot_chunk_bytes: u64,
     /// Entries kept before the snapshot index on compaction, for slow followers.
@@ -71,21 +71,28 @@ impl RaftConfigError {
     pub fn message(self) -> &'static str {
         match self {
             Self::InvalidElectionTimeout => {
-                "the election wait must be a range above zero, such as 150ms..300ms"
+                "the election timeout must be a positive range, such as `150ms..300ms`"
             }
             Self::InvalidHeartbeatInterval => {
-                "the heartbeat must be shorter than the shortest election wait"
+                "the heartbeat interval must be positive and shorter than the minimum election \
+                 timeout"
             }
             Self::LeaseWithoutCheckQuorum => {
-                "a lease needs check-quorum: without it the others may elect a leader while the lease holds"
+                "a lease requires check-quorum; without it, a new leader could be elected before \
+                 the lease expires"
             }
-            Self::LeaseTooLong => "the lease must be shorter than the shortest election wait",
-            Self::ZeroWindow => "a window of zero lets nothing through",
+            Self::LeaseTooLong => "the lease must be shorter than the minimum election timeout",
+            Self::ZeroWindow => "the in-flight limits and the snapshot chunk size must be positive",
         }
     }
 }
 
 impl Config {
+    pub(crate) fn min_election_timeout(&self) -> Duration {
+        let (min, _) = self.election_timeout;
+        min
+    }
+
     /// The minimum election timeout minus the lease is the margin for clock drift.
     ///
     /// # Errors

@@ -16,6 +16,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{NodeId, Rng};
 
+/// Simulated size of a hard state or replica id record.
+const METADATA_BYTES: u64 = 8;
+
 /// The paper's `currentTerm` and `votedFor`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub struct HardState {
@@ -93,12 +96,12 @@ impl<P: Payload> Durable<P> {
         }
         let covered =
             disk.snapshot.as_ref().map_or(EntryId::default(), |snapshot| snapshot.last_included);
-        if entries.first().is_some_and(|at| *at <= covered.index) && disk.log.contains(covered) {
+        if entries.first().is_some_and(|index| *index <= covered.index) && disk.log.contains(covered) {
             disk.log.compact(covered.index);
         }
-        if let Some(at) = entries.into_iter().find(|at| disk.log.get(*at).is_some()) {
-            data_lost |= at > covered.index;
-            disk.log.truncate(at.prev());
+        if let Some(first_corrupt) = entries.into_iter().find(|index| disk.log.get(*index).is_some()) {
+            data_lost |= first_corrupt > covered.index;
+            disk.log.truncate(first_corrupt.prev());
         }
         if !disk.log.contains(covered) {
             // The remaining log does not reach the snapshot.
@@ -117,7 +120,7 @@ impl<P: Payload> Durable<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let snapshot = self.snapshot.as_ref().map_or(0, |snapshot| snapshot.bytes());
-        8 + snapshot + self.log.bytes()
+        METADATA_BYTES + snapshot + self.log.bytes()
     }
 
     /// Whether the log or the snapshot includes the entry, ignoring corruption.
@@ -140,13 +143,13 @@ impl<P: Payload> Durable<P> {
             return false;
         }
         match rng.below(records) {
-            at if at < entries => {
-                let index = Index(self.log.base().index.0 + 1 + at);
+            record if record < entries => {
+                let index = Index(self.log.base().index.0 + 1 + record);
                 if let Err(at) = self.corruption.entries.binary_search(&index) {
                     self.corruption.entries.insert(at, index);
                 }
             }
-            at if at < entries + snapshots => self.corruption.snapshot = true,
+            record if record < entries + snapshots => self.corruption.snapshot = true,
             _ => self.corruption.hard_state = true,
         }
         true
@@ -177,11 +180,11 @@ impl<P: Payload> Write<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::HardState(_) | Self::SetReplicaId(_) => 8,
-            Self::Append { entries, .. } => 8 + entries.iter().map(Entry::bytes).sum::<u64>(),
-            Self::Install(_, snapshot) | Self::Compact(snapshot, _) => 8 + snapshot.bytes(),
+            Self::HardState(_) | Self::SetReplicaId(_) => METADATA_BYTES,
+            Self::Append { entries, .. } => METADATA_BYTES + entries.iter().map(Entry::bytes).sum::<u64>(),
+            Self::Install(_, snapshot) | Self::Compact(snapshot, _) => METADATA_BYTES + snapshot.bytes(),
             // The snapshot is not rewritten.
-            Self::Reset(disk) => 8 + disk.log.bytes(),
+            Self::Reset(disk) => METADATA_BYTES + disk.log.bytes(),
             Self::Batch(writes) => writes.iter().map(Self::bytes).sum(),
         }
     }

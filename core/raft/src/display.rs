@@ -13,40 +13,40 @@ use shardlab_base::{NodeId, NodeTable};
 
 fn format_nodes(ids: &[NodeId], nodes: &NodeTable) -> String {
     let names: Vec<String> = ids.iter().map(|node| nodes.name(*node)).collect();
-    if names.is_empty() { String::from("nobody") } else { names.join(" ") }
+    if names.is_empty() { String::from("none") } else { names.join(" ") }
 }
 
 #[must_use]
 pub fn format_membership(members: &Membership, nodes: &NodeTable) -> String {
     let mut text = format_nodes(&members.voters, nodes);
     if members.is_joint() {
-        text = format!("{text} together with {}", format_nodes(&members.outgoing, nodes));
+        text = format!("{text} (joint with {})", format_nodes(&members.outgoing, nodes));
     }
     let learners: Vec<NodeId> =
         members.learners.iter().chain(&members.learners_next).copied().collect();
     if !learners.is_empty() {
-        text = format!("{text}, learning: {}", format_nodes(&learners, nodes));
+        text = format!("{text}, learners: {}", format_nodes(&learners, nodes));
     }
     text
 }
 
 #[must_use]
-pub fn message<P: Payload>(message: &Message<P>) -> String {
-    let term = message.term.0;
-    match &message.body {
+pub fn message<P: Payload>(msg: &Message<P>) -> String {
+    let term = msg.term.0;
+    match &msg.body {
         Body::RequestVote { pre: true, last, .. } => {
-            format!("would you vote for me in term {term}? my log ends at {last}")
+            format!("pre-vote request for term {term}, last entry {last}")
         }
         Body::RequestVote { last, forced, .. } => {
-            let reason = if *forced { ", the leader wants it" } else { "" };
-            format!("vote for me in term {term}{reason}: my log ends at {last}")
+            let reason = if *forced { " (leadership transfer)" } else { "" };
+            format!("vote request for term {term}{reason}, last entry {last}")
         }
         Body::Vote { granted: true, pre } => {
-            format!("{} in term {term}", if *pre { "I would" } else { "you have my vote" })
+            format!("{} granted for term {term}", if *pre { "pre-vote" } else { "vote" })
         }
-        Body::Vote { .. } => format!("no, my term is {term}"),
+        Body::Vote { .. } => format!("vote denied, term {term}"),
         Body::Append { prev, entries, commit, .. } => match entries.len() {
-            0 => format!("do you hold {prev}? term {term}, committed {}", commit.0),
+            0 => format!("probe for entry {prev}, term {term}, commit index {}", commit.0),
             count => {
                 let first = prev.index.0 + 1;
                 let upto = prev.index.0 + count as u64;
@@ -55,43 +55,43 @@ pub fn message<P: Payload>(message: &Message<P>) -> String {
                 } else {
                     format!("entries {first} to {upto}")
                 };
-                format!("append {range} behind {prev}, term {term}, committed {}", commit.0)
+                format!("append {range} after {prev}, term {term}, commit index {}", commit.0)
             }
         },
-        Body::Appended { upto } => format!("I hold everything up to {}", upto.0),
+        Body::Appended { upto } => format!("log matches up to index {}", upto.0),
         Body::Rejected { hint, .. } => {
-            format!("I do not hold that; we may agree up to {hint}, my term is {term}")
+            format!("append rejected, logs may match up to {hint}, term {term}")
         }
-        Body::DataLost => String::from("you lost what you acknowledged"),
+        Body::DataLost => String::from("the receiver has lost entries that it acknowledged"),
         Body::Heartbeat { commit, round: 0, .. } => {
-            format!("committed up to {}, term {term}", commit.index.0)
+            format!("commit index {}, term {term}", commit.index.0)
         }
         Body::Heartbeat { commit, round, .. } => {
-            format!("I lead term {term} (round {round}), committed {}", commit.index.0)
+            format!("heartbeat round {round}, term {term}, commit index {}", commit.index.0)
         }
-        Body::HeartbeatReply { round } => format!("you do (round {round})"),
-        Body::InstallSnapshot { last_included: mark, offset, bytes, snapshot: whole } => {
-            let end = if whole.is_some() { ", the last piece" } else { "" };
-            format!("snapshot of {mark}: {bytes} B from {offset}{end}")
+        Body::HeartbeatReply { round } => format!("heartbeat round {round} acknowledged"),
+        Body::InstallSnapshot { last_included, offset, bytes, snapshot } => {
+            let suffix = if snapshot.is_some() { ", final chunk" } else { "" };
+            format!("snapshot at {last_included}: {bytes} B from offset {offset}{suffix}")
         }
         Body::SnapshotAck { index, offset, .. } => {
-            format!("I have {offset} B of the snapshot of {}", index.0)
+            format!("received {offset} B of the snapshot at index {}", index.0)
         }
-        Body::TimeoutNow => String::from("stand for election now"),
-        Body::ReadIndex { .. } => String::from("how far must I be to answer a read?"),
-        Body::ReadIndexReply { index: Some(index), .. } => format!("up to {}", index.0),
-        Body::ReadIndexReply { index: None, .. } => String::from("I cannot say, I do not lead"),
+        Body::TimeoutNow => String::from("start an election now (leadership transfer)"),
+        Body::ReadIndex { .. } => String::from("read index request"),
+        Body::ReadIndexReply { index: Some(index), .. } => format!("read index {}", index.0),
+        Body::ReadIndexReply { index: None, .. } => String::from("read index request rejected: not the leader"),
     }
 }
 
 #[must_use]
-pub fn timer(timer: Timer) -> &'static str {
-    match timer {
-        Timer::Election => "no leader was heard",
-        Timer::Heartbeat => "time for a heartbeat",
-        Timer::CheckQuorum => "count who was heard",
-        Timer::Transfer => "the hand-over takes too long",
-        Timer::Stored(_) => "a write has landed",
+pub fn timer(kind: Timer) -> &'static str {
+    match kind {
+        Timer::Election => "election timeout",
+        Timer::Heartbeat => "heartbeat due",
+        Timer::CheckQuorum => "quorum check",
+        Timer::Transfer => "leadership transfer timeout",
+        Timer::Stored(_) => "write completed",
     }
 }
 
@@ -110,10 +110,10 @@ pub fn note<P: Payload>(
                 TimelineLane::Protocol
             };
             let text = match role {
-                Role::Leader => format!("leads term {}, its log ends at {last}", term.0),
-                Role::Candidate => format!("stands for election in term {}", term.0),
-                Role::PreCandidate => format!("asks whether it would win term {}", term.0 + 1),
-                Role::Follower => format!("follows in term {}", term.0),
+                Role::Leader => format!("becomes leader in term {}, last entry {last}", term.0),
+                Role::Candidate => format!("starts an election for term {}", term.0),
+                Role::PreCandidate => format!("starts a pre-vote for term {}", term.0 + 1),
+                Role::Follower => format!("becomes follower in term {}", term.0),
             };
             (lane, role.name(), text)
         }
@@ -122,9 +122,9 @@ pub fn note<P: Payload>(
         }
         RaftEvent::Appended { after, entries } => {
             let text = match entries.len() {
-                1 => format!("entry {} is in its log", after.0 + 1),
+                1 => format!("appends entry {}", after.0 + 1),
                 count => {
-                    format!("entries {} to {} are in its log", after.0 + 1, after.0 + count as u64)
+                    format!("appends entries {} to {}", after.0 + 1, after.0 + count as u64)
                 }
             };
             (TimelineLane::Network, "appended", text)
@@ -132,73 +132,73 @@ pub fn note<P: Payload>(
         RaftEvent::Truncated { after } => (
             TimelineLane::Protocol,
             "truncated",
-            format!("cuts off what stood behind entry {}", after.0),
+            format!("truncates its log after entry {}", after.0),
         ),
         RaftEvent::Committed { upto, .. } => (
             TimelineLane::Network,
             "committed",
-            format!("knows everything up to {} committed", upto.0),
+            format!("advances its commit index to {}", upto.0),
         ),
-        RaftEvent::Compacted { last_included: mark, bytes } => (
+        RaftEvent::Compacted { last_included, bytes } => (
             TimelineLane::Protocol,
             "compacted",
-            format!("a snapshot of {bytes} B stands for the log up to {mark}"),
+            format!("compacts its log up to {last_included} into a {bytes} B snapshot"),
         ),
-        RaftEvent::SnapshotInstalled { last_included: mark, .. } => (
+        RaftEvent::SnapshotInstalled { last_included, .. } => (
             TimelineLane::Protocol,
             "installed",
-            format!("begins anew from the leader's snapshot of {mark}"),
+            format!("installs the leader's snapshot at {last_included}"),
         ),
         RaftEvent::Members { members, index } => (
             TimelineLane::Protocol,
             "members",
-            format!("from entry {} on: {}", index.0, format_membership(members, nodes)),
+            format!("membership as of entry {}: {}", index.0, format_membership(members, nodes)),
         ),
         RaftEvent::Transferring { to } => {
-            (TimelineLane::Protocol, "transferring", format!("hands leadership to {}", name(*to)))
+            (TimelineLane::Protocol, "transferring", format!("transfers leadership to {}", name(*to)))
         }
         RaftEvent::TransferAborted => {
-            let text = "gives the hand-over up, as that node does not take it, and leads on";
-            (TimelineLane::Protocol, "kept", String::from(text))
+            let text = "aborts the leadership transfer and remains leader";
+            (TimelineLane::Protocol, "transfer-aborted", String::from(text))
         }
         RaftEvent::QuorumLost { term } => (
             TimelineLane::Protocol,
             "stepped-down",
-            format!("heard no majority: it leads term {} no more", term.0),
+            format!("steps down in term {}: no contact with a quorum", term.0),
         ),
         RaftEvent::DiskLost { last, .. } => (
             TimelineLane::Protocol,
             "disk-lost",
             format!(
-                "lost what it had acknowledged (its log ends at {last}): it neither votes nor counts until it is let in again"
+                "lost acknowledged data (last entry {last}); excluded from quorums until readmitted"
             ),
         ),
         RaftEvent::FollowerLostData { node, upto: Index(0) } => (
             TimelineLane::Protocol,
-            "forgot",
-            format!("learns that {} has lost its disk", name(*node)),
+            "data-loss-detected",
+            format!("detects that {} lost its disk", name(*node)),
         ),
         RaftEvent::FollowerLostData { node, upto } => (
             TimelineLane::Protocol,
-            "forgot",
+            "data-loss-detected",
             format!(
-                "learns that {} lost entries up to {} that it had acknowledged",
+                "detects that {} lost acknowledged entries up to index {}",
                 name(*node),
                 upto.0
             ),
         ),
         RaftEvent::CommitConflict { after } => (
             TimelineLane::Protocol,
-            "at-odds",
+            "commit-conflict",
             format!(
-                "knows entry {} to be committed, and its leader holds another there: it stops",
+                "halts: committed entry {} conflicts with the leader's log",
                 after.0 + 1
             ),
         ),
-        RaftEvent::SnapshotSent { to, last_included: mark, bytes } => (
+        RaftEvent::SnapshotSent { to, last_included, bytes } => (
             TimelineLane::Protocol,
             "sends-snapshot",
-            format!("sends {} its snapshot of {mark} ({bytes} B)", name(*to)),
+            format!("sends {} its snapshot at {last_included} ({bytes} B)", name(*to)),
         ),
     }
 }

@@ -4,7 +4,7 @@ use super::bug::Bug;
 use super::entry::{EntryData, Payload};
 use super::entry_id::{EntryId, Term};
 use super::message::{Body, Message, RaftEvent, Timer};
-use super::node::{Node, NodeContext, Role};
+use super::node::{ElectionTimer, Node, NodeContext, Role};
 use super::quorum::VoteResult;
 use shardlab_base::{Duration, NodeId};
 
@@ -15,8 +15,8 @@ impl<P: Payload> Node<P> {
         if self.role == Role::Leader {
             return;
         }
-        let (since, timeout) = self.election_timer;
-        let elapsed = ctx.now.since(since);
+        let ElectionTimer { started_at, timeout } = self.election_timer;
+        let elapsed = ctx.now.since(started_at);
         if elapsed < timeout {
             // With clock drift the timer can fire slightly early. A tiny remainder could round to
             // zero and spin.
@@ -40,8 +40,8 @@ impl<P: Payload> Node<P> {
         }
         let lease_start = self.last_leader_contact.filter(|_| self.config.lease.is_some());
         if let Some(last_contact) = lease_start.filter(|_| self.has_active_leader(ctx.now)) {
-            let min_timeout = self.config.election_timeout.0;
-            self.election_timer = (last_contact, min_timeout);
+            let min_timeout = self.config.min_election_timeout();
+            self.election_timer = ElectionTimer { started_at: last_contact, timeout: min_timeout };
             ctx.set_timer(Timer::Election, Duration(min_timeout.0 - ctx.now.since(last_contact).0));
         } else {
             self.reset_election_timer(ctx);
@@ -65,6 +65,7 @@ impl<P: Payload> Node<P> {
         }
     }
 
+    /// `forced` marks a leadership transfer, which voters honor despite an active leader.
     fn start_election(&mut self, pre: bool, forced: bool, ctx: &mut NodeContext<'_, P>) {
         self.set_leader(None);
         self.votes.clear();
@@ -132,7 +133,7 @@ impl<P: Payload> Node<P> {
             ctx.send(from, Message { term, ..self.message(from, body) });
             return;
         }
-        self.election_timer.0 = ctx.now;
+        self.election_timer.started_at = ctx.now;
         if self.vote.is_none() {
             self.vote = Some(from);
             self.mark_hard_state_dirty();

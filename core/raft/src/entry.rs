@@ -71,6 +71,7 @@ impl<'de, P: SerializablePayload> Deserialize<'de> for Entry<P> {
 }
 
 const HEADER_BYTES: u64 = 16;
+pub(crate) const NODE_ID_BYTES: u64 = 4;
 
 impl<P: Payload> Entry<P> {
     #[must_use]
@@ -79,7 +80,7 @@ impl<P: Payload> Entry<P> {
         let bytes = match &data {
             EntryData::Noop => 0,
             EntryData::Command(command) => P::command_bytes(command),
-            EntryData::Members(members) => 4 * members.all_nodes().count() as u64,
+            EntryData::Members(members) => NODE_ID_BYTES * members.all_nodes().count() as u64,
         };
         Self { term, data, bytes: HEADER_BYTES + bytes, digest }
     }

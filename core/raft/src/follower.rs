@@ -45,8 +45,8 @@ impl<P: Payload> Node<P> {
         let after = Index(prev.index.0 + matching as u64);
         let new_entries = matching < entries.len();
         // A conflict with a committed entry means that safety is already violated, for example by a
-        // lying disk. Halt rather than hide it. With planted bugs, continue so that the checker
-        // reports the result.
+        // disk that lost synced writes. Halt rather than hide it. With planted bugs, continue so
+        // that the checker reports the result.
         if new_entries && after < self.commit && self.config.bugs == Bugs::default() {
             ctx.trace(RaftEvent::CommitConflict { after });
             ctx.halt();

@@ -32,7 +32,7 @@ impl<P: Payload> Node<P> {
         self.sync_progress(next);
         ctx.set_timer(Timer::Heartbeat, self.config.heartbeat_interval);
         if self.config.check_quorum {
-            ctx.set_timer(Timer::CheckQuorum, self.config.election_timeout.0);
+            ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());
         }
     }
 
@@ -231,7 +231,7 @@ impl<P: Payload> Node<P> {
         if self.role != Role::Leader || upto > last {
             return;
         }
-        let timeout = self.config.election_timeout.0;
+        let timeout = self.config.min_election_timeout();
         let Some(progress) = self.progress_mut(from) else { return };
         progress.record_contact(ctx.now);
         let advanced = progress.on_ack(upto);
@@ -427,7 +427,7 @@ impl<P: Payload> Node<P> {
         for (_, progress) in &mut self.leader_state.progress {
             progress.active = false;
         }
-        ctx.set_timer(Timer::CheckQuorum, self.config.election_timeout.0);
+        ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());
     }
 }
 

@@ -78,10 +78,10 @@ impl MembershipError {
     #[must_use]
     pub fn message(self) -> &'static str {
         match self {
-            Self::AlreadyJoint => "members are being changed already",
-            Self::NotJoint => "no change of members is under way",
-            Self::NoVoters => "nobody would be left to vote",
-            Self::RequiresJoint => "more than one voter changes, which needs a joint step",
+            Self::AlreadyJoint => "a joint membership change is already in progress",
+            Self::NotJoint => "no joint membership change is in progress",
+            Self::NoVoters => "the change would leave no voters",
+            Self::RequiresJoint => "changing more than one voter requires joint consensus",
         }
     }
 }
@@ -295,7 +295,7 @@ impl Membership {
         Ok(next)
     }
 
-    /// The changes that lead from these members to those voters and learners.
+    /// The changes that turn this membership into one with the given voters and learners.
     #[must_use]
     pub fn changes_to(&self, voters: &[NodeId], learners: &[NodeId]) -> Vec<MembershipChange> {
         let mut changes = Vec::new();
@@ -364,7 +364,7 @@ mod tests {
                 refused += 1;
             }
         }
-        assert!(done > 500 && refused > 100, "{done} {refused}");
+        assert!(done > 500 && refused > 100, "{done} compared, {refused} rejected");
     }
 
     #[test]
@@ -410,7 +410,7 @@ mod tests {
             }
             let changes = start.changes_to(&voters, &learners);
             let joint = start.enter_joint(&changes, true).and_then(|joint| joint.leave_joint());
-            let joint = joint.expect("there are voters before and after");
+            let joint = joint.expect("both memberships should have voters");
             assert_eq!((joint.voters, joint.learners), (voters, learners));
         }
     }

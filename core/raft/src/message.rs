@@ -30,7 +30,6 @@ pub struct Message<P: Payload> {
 #[repr(u32)]
 pub enum Body<P: Payload> {
     RequestVote {
-        /// This is a pre-vote.
         pre: bool,
         /// The candidate's last entry.
         last: EntryId,
@@ -67,7 +66,7 @@ pub enum Body<P: Payload> {
     DataLost,
     Heartbeat {
         /// The last committed entry that the follower has acknowledged. Includes the term because
-        /// its disk may have lied.
+        /// the follower's disk may have lost that entry since.
         commit: EntryId,
         /// Round number; zero requests no reply.
         round: u64,

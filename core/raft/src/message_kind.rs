@@ -50,22 +50,22 @@ impl MessageKind {
 
     pub(super) fn label(self) -> &'static str {
         match self {
-            Self::RequestPreVote => "pre-vote?",
-            Self::RequestVote => "vote?",
+            Self::RequestPreVote => "pre-vote request",
+            Self::RequestVote => "vote request",
             Self::PreVote => "pre-vote",
             Self::Vote => "vote",
-            Self::VoteDenied => "no vote",
+            Self::VoteDenied => "vote denied",
             Self::Append => "append",
             Self::Appended => "appended",
             Self::Rejected => "rejected",
-            Self::DataLost => "forgotten",
+            Self::DataLost => "data lost",
             Self::Commit => "commit",
             Self::Heartbeat => "heartbeat",
-            Self::HeartbeatReply => "alive",
+            Self::HeartbeatReply => "heartbeat ack",
             Self::InstallSnapshot => "snapshot",
-            Self::SnapshotAck => "taken",
-            Self::TimeoutNow => "stand now",
-            Self::ReadIndex => "read index?",
+            Self::SnapshotAck => "snapshot ack",
+            Self::TimeoutNow => "timeout now",
+            Self::ReadIndex => "read index request",
             Self::ReadIndexReply => "read index",
         }
     }

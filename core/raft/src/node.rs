@@ -45,8 +45,23 @@ impl Role {
     }
 }
 
-/// A node.
-// What a heartbeat needs comes first and lies together: a host steps through hundreds of nodes that are not in the cache.
+/// The current election timeout, on the local clock.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct ElectionTimer {
+    pub started_at: Time,
+    pub timeout: Duration,
+}
+
+/// A leadership transfer in progress.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Transfer {
+    pub to: NodeId,
+    pub timeout_now_sent: bool,
+}
+
+/// One member of a Raft group.
+// The fields that a heartbeat touches come first, to minimize cache misses when a host steps
+// hundreds of nodes.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub struct Node<P: Payload> {
@@ -58,12 +73,12 @@ pub struct Node<P: Payload> {
     pub(super) config: Rc<Config>,
     /// On the local clock.
     pub(super) last_leader_contact: Option<Time>,
-    /// Start and duration of the current election timeout.
-    pub(super) election_timer: (Time, Duration),
+    pub(super) election_timer: ElectionTimer,
     /// Time on the leader's clock as of which this node has every committed entry.
     pub(super) safe_time: Option<Time>,
     pub(super) commit: Index,
     pub(super) applied: Index,
+    /// A snapshot that the application has yet to restore.
     pub(super) installed: Option<Rc<Snapshot<P>>>,
     /// Memberships by log index, oldest first. The last one is in effect.
     pub(super) memberships: SmallVec<[(Index, Rc<Membership>); 1]>,
@@ -73,6 +88,7 @@ pub struct Node<P: Payload> {
     pub(super) reads: PendingReads,
     pub(super) vote: Option<NodeId>,
     pub(super) snapshot: Option<Rc<Snapshot<P>>>,
+    /// Responses in the current election: the voter and whether it granted its vote.
     pub(super) votes: Vec<(NodeId, bool)>,
     pub(super) incoming_snapshot: Option<IncomingSnapshot>,
 }
@@ -85,14 +101,14 @@ pub(super) struct LeaderState<P: Payload> {
     pub uncommitted_bytes: u64,
     /// Unconfirmed heartbeat rounds and their send times.
     pub pending_rounds: VecDeque<(u64, Time)>,
+    /// Number of the latest heartbeat round.
     pub round: u64,
     pub lease_until: Option<Time>,
     /// Send time of the latest round acknowledged by a quorum.
     pub confirmed_at: Option<Time>,
     /// Set once `TimeoutNow` is sent; leases are unsafe for the rest of the term.
     pub lease_revoked: bool,
-    /// The transfer target, and whether it was sent `TimeoutNow`.
-    pub transfer: Option<(NodeId, bool)>,
+    pub transfer: Option<Transfer>,
     /// The last batch sent, reused for followers at the same index.
     pub cached_batch: Option<(Index, Rc<[Entry<P>]>)>,
 }
@@ -148,7 +164,7 @@ impl<P: Payload> Node<P> {
             applied: base.0,
             votes: Vec::new(),
             last_leader_contact: None,
-            election_timer: (ctx.now, Duration::ZERO),
+            election_timer: ElectionTimer { started_at: ctx.now, timeout: Duration::ZERO },
             write_state: WriteState::default(),
             leader_state: LeaderState::default(),
             incoming_snapshot: None,
@@ -195,7 +211,7 @@ impl<P: Payload> Node<P> {
         Some((index, entry))
     }
 
-    /// Takes a snapshot that the owner must restore before applying more entries.
+    /// Takes a snapshot that the application must restore before applying more entries.
     pub fn next_installed(&mut self) -> Option<Rc<Snapshot<P>>> {
         self.installed.take()
     }
@@ -273,25 +289,25 @@ impl<P: Payload> Node<P> {
                 self.on_leader_contact(from, ctx);
                 self.on_append(from, prev, entries, commit, acked, ctx);
             }
-            Body::Heartbeat { commit, round, timestamp: stamp } => {
+            Body::Heartbeat { commit, round, timestamp } => {
                 self.on_leader_contact(from, ctx);
-                self.on_heartbeat(from, commit, round, stamp, ctx);
+                self.on_heartbeat(from, commit, round, timestamp, ctx);
             }
             Body::InstallSnapshot {
                 last_included: entry_id,
                 offset,
                 bytes,
-                snapshot: ref whole,
+                ref snapshot,
             } => {
                 self.on_leader_contact(from, ctx);
-                self.on_snapshot_chunk(from, entry_id, offset, bytes, whole.clone(), ctx);
+                self.on_snapshot_chunk(from, entry_id, offset, bytes, snapshot.clone(), ctx);
             }
             Body::Appended { upto } => self.on_appended(from, upto, ctx),
             Body::Rejected { prev, hint, acked } => self.on_rejected(from, prev, hint, acked, ctx),
             Body::DataLost => self.on_data_lost(from, ctx),
             Body::HeartbeatReply { round } => self.on_heartbeat_reply(from, replica, round, ctx),
-            Body::SnapshotAck { index, offset, chunk_offset: piece } => {
-                self.on_snapshot_ack(from, index, offset, piece, ctx);
+            Body::SnapshotAck { index, offset, chunk_offset } => {
+                self.on_snapshot_ack(from, index, offset, chunk_offset, ctx);
             }
             Body::TimeoutNow => self.on_timeout_now(ctx),
             Body::ReadIndex { id } => self.on_read_index(from, id, ctx),
@@ -371,7 +387,7 @@ impl<P: Payload> Node<P> {
         self.role == Role::Leader
             || self
                 .last_leader_contact
-                .is_some_and(|heard| now.since(heard) < self.config.election_timeout.0)
+                .is_some_and(|heard| now.since(heard) < self.config.min_election_timeout())
     }
 
     pub(super) fn append_in_memory(&mut self, entries: &Rc<[Entry<P>]>) {

@@ -51,11 +51,12 @@ pub struct Progress<P: Payload> {
     pub data_lost: bool,
     /// A snapshot was sent since the last compaction.
     pub(super) catching_up: bool,
+    /// Unacknowledged appends: last index and size in bytes.
     inflight: VecDeque<(Index, u64)>,
     inflight_bytes: u64,
 }
 
-/// In entries.
+/// A follower at most this many entries behind the commit index counts as caught up.
 const MAX_CAUGHT_UP_LAG: u64 = 64;
 
 impl<P: Payload> Progress<P> {

@@ -45,6 +45,7 @@ pub fn majority_value(voters: &[NodeId], value_of: impl Fn(NodeId) -> u64) -> u6
         return u64::MAX;
     }
     if let [one, two, three] = *voters {
+        // Fast path: the median of three.
         let (one, two) = (value_of(one), value_of(two));
         return value_of(three).clamp(one.min(two), one.max(two));
     }
@@ -140,8 +141,8 @@ mod tests {
         let four = [NodeId(0), NodeId(1), NodeId(2), NodeId(3)];
         let vote = |yes: u32, no: u32| {
             tally(&four, |voter| match voter.0 {
-                at if at < yes => Some(true),
-                at if at < yes + no => Some(false),
+                id if id < yes => Some(true),
+                id if id < yes + no => Some(false),
                 _ => None,
             })
         };

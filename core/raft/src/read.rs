@@ -41,6 +41,7 @@ pub(super) struct PendingReads {
     /// Random high bits of message ids, so that replies from before a restart are ignored.
     incarnation: u64,
     last_seq: u64,
+    /// For `Bug::ReusedRead`: client tokens and the nodes that acknowledged them.
     token_acks: Vec<(u64, NodeId)>,
 }
 
@@ -142,7 +143,7 @@ impl<P: Payload> Node<P> {
             return;
         }
         if self.has_bug(Bug::ReusedRead) {
-            pending.round = Some(u64::MAX);
+            pending.round = Some(CONFIRMED_BY_TOKEN);
             self.reads.pending.push_back(pending);
             self.broadcast_heartbeat(client_token.max(1), ctx);
             self.confirm_by_client_token(self.id, client_token.max(1), ctx);
@@ -212,7 +213,7 @@ impl<P: Payload> Node<P> {
         }
         let newest = self.leader_state.round;
         let wants =
-            |pending: &PendingRead| pending.round.is_some_and(|r| r > newest && r != u64::MAX);
+            |pending: &PendingRead| pending.round.is_some_and(|r| r > newest && r != CONFIRMED_BY_TOKEN);
         let wants_round = self.reads.pending.iter().any(wants);
         if wants_round && self.leader_state.pending_rounds.is_empty() {
             self.start_heartbeat_round(ctx);
@@ -266,3 +267,5 @@ impl<P: Payload> Node<P> {
 const MAX_FORWARDED_READS: usize = 1_024;
 
 const MAX_CONCURRENT_READ_ROUNDS: usize = 4;
+/// Placeholder round of a read under `Bug::ReusedRead`, which no heartbeat round confirms.
+const CONFIRMED_BY_TOKEN: u64 = u64::MAX;

@@ -6,9 +6,9 @@
 //! Invariant: quorums count only replicas that still hold what they acknowledged. If too few
 //! remain, the group is unavailable.
 //!
-//! A node detects a blank or corrupt disk at startup. The leader detects a lying disk when a
-//! follower rejects an entry that it acknowledged in this term; the append's `acked` flag
-//! distinguishes this from a delayed rejection.
+//! A node detects a blank or corrupt disk at startup. The leader detects a disk that silently lost
+//! synced writes when a follower rejects an entry that it acknowledged in this term; the append's
+//! `prev_acked` flag distinguishes this from a delayed rejection.
 //!
 //! Messages can outlive replicas, so each carries both replica ids. Of the leader's messages to its
 //! predecessor, a new replica answers only heartbeats. It writes and sends nothing until its id is

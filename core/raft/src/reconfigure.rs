@@ -5,7 +5,7 @@ use super::entry::{EntryData, Payload};
 use super::entry_id::Index;
 use super::membership::{Membership, MembershipChange, MembershipError};
 use super::message::{Body, RaftError, RaftEvent, Timer};
-use super::node::{Node, NodeContext};
+use super::node::{Node, NodeContext, Transfer};
 use super::progress::Progress;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
@@ -58,8 +58,8 @@ impl<P: Payload> Node<P> {
         let members = self.members();
         let Some(target) = &members.target else { return };
         let new_voters = target.voters.iter().filter(|node| members.is_pending_voter(**node));
-        // Require an acknowledgement of the preparing entry: older ones may come from a replica
-        // that is gone.
+        // Require an acknowledgement of the entry that recorded the target: older ones may come
+        // from a replica that has since been destroyed.
         let has_entries = |node: NodeId| {
             let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
             peer.is_some_and(|(_, progress)| progress.matched >= self.membership_index())
@@ -76,7 +76,7 @@ impl<P: Payload> Node<P> {
     /// Whether the listed replica of `node` could vote without stalling commits.
     #[must_use]
     pub fn is_caught_up(&self, node: NodeId, now: Time) -> bool {
-        let (commit, timeout) = (self.commit, self.config.election_timeout.0);
+        let (commit, timeout) = (self.commit, self.config.min_election_timeout());
         let peer = self.leader_state.progress.iter().find(|(id, _)| *id == node);
         peer.is_some_and(|(_, progress)| {
             progress.replica == self.members().replica_of(node)
@@ -166,7 +166,7 @@ impl<P: Payload> Node<P> {
             }
         } else if !members.is_voter(self.id) {
             self.become_follower(self.term, None, ctx);
-        } else if let Some((to, _)) = self.leader_state.transfer
+        } else if let Some(Transfer { to, .. }) = self.leader_state.transfer
             && !members.is_voter(to)
         {
             self.abort_transfer(ctx);
@@ -188,12 +188,12 @@ impl<P: Payload> Node<P> {
         if !self.members().is_voter(to) || !peer.is_some_and(|(_, progress)| eligible(progress)) {
             return Err(RaftError::NotVoter);
         }
-        if self.leader_state.transfer.is_some_and(|(target, _)| target == to) {
+        if self.leader_state.transfer.is_some_and(|transfer| transfer.to == to) {
             return Ok(());
         }
-        self.leader_state.transfer = Some((to, false));
+        self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: false });
         ctx.trace(RaftEvent::Transferring { to });
-        ctx.set_timer(Timer::Transfer, self.config.election_timeout.0);
+        ctx.set_timer(Timer::Transfer, self.config.min_election_timeout());
         self.replicate_to(to, ctx);
         self.maybe_send_timeout_now(to, ctx);
         Ok(())
@@ -201,13 +201,13 @@ impl<P: Payload> Node<P> {
 
     pub(super) fn maybe_send_timeout_now(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
         let last = self.log.last().index;
-        let Some((to, false)) = self.leader_state.transfer else { return };
+        let Some(Transfer { to, timeout_now_sent: false }) = self.leader_state.transfer else { return };
         let has_entries =
             |progress: &mut Progress<P>| !progress.data_lost && progress.matched >= last;
         if to != node || !self.progress_mut(to).is_some_and(has_entries) {
             return;
         }
-        self.leader_state.transfer = Some((to, true));
+        self.leader_state.transfer = Some(Transfer { to, timeout_now_sent: true });
         // `TimeoutNow` may arrive arbitrarily late, so leases are unsafe for the rest of the term,
         // even if the transfer aborts.
         self.leader_state.lease_revoked = true;

@@ -9,6 +9,10 @@ use super::progress::ProgressState;
 use alloc::rc::Rc;
 use shardlab_base::{NodeId, Time};
 
+/// How long a snapshot receiver may stay silent and still delay compaction, as a percentage of the
+/// maximum election timeout.
+const MAX_SILENCE_PERCENT: u32 = 1_000;
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct IncomingSnapshot {
     pub last_included: EntryId,
@@ -49,7 +53,8 @@ impl<P: Payload> Node<P> {
         let max_bytes =
             self.config.max_inflight_bytes + self.snapshot.as_ref().map_or(0, |it| it.bytes());
         // On a slow link, one chunk can delay heartbeats beyond an election timeout.
-        let max_silence = self.config.election_timeout.1.scaled(1_000);
+        let (_, max_election_timeout) = self.config.election_timeout;
+        let max_silence = max_election_timeout.scaled(MAX_SILENCE_PERCENT);
         self.log.bytes() <= max_bytes
             && self.leader_state.progress.iter().any(|(_, it)| {
                 it.catching_up
@@ -73,7 +78,7 @@ impl<P: Payload> Node<P> {
     }
 
     pub(super) fn retry_snapshot_chunk(&mut self, node: NodeId, ctx: &mut NodeContext<'_, P>) {
-        let timeout = self.config.election_timeout.0;
+        let timeout = self.config.min_election_timeout();
         let now = ctx.now;
         let Some(progress) = self.progress_mut(node) else { return };
         if let ProgressState::Snapshot { since, .. } = &mut progress.state

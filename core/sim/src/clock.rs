@@ -10,7 +10,7 @@ use shardlab_base::{Duration, Time};
 pub struct Clock {
     /// True time of the last drift change.
     since: Time,
-    /// Monotonic minus true time at `since`, in microseconds.
+    /// Monotonic minus true time at `drift_changed_at`, in microseconds.
     offset: i64,
     /// Wall minus monotonic time, in microseconds.
     wall_offset: i64,

@@ -1,7 +1,7 @@
 //! Disk timing model.
 //!
 //! Transfers are serial. A write is durable when a sync that began after its transfer ends. Up to
-//! `depth` syncs run concurrently. Without group commit, each write needs its own sync.
+//! `sync_depth` syncs run concurrently. Without group commit, each write needs its own sync.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -13,7 +13,7 @@ pub struct DiskProfile {
     pub write: DelayDistribution,
     /// Sync latency. Transfers proceed during a sync.
     pub sync: DelayDistribution,
-    /// How many syncs run at once.
+    /// Maximum number of concurrent syncs.
     pub depth: u32,
     /// One sync covers all that was written before it began.
     pub group_commit: bool,
@@ -53,7 +53,7 @@ pub struct Disk {
     pub profile: DiskProfile,
     busy_until: Time,
     last: WriteTiming,
-    /// When each of the syncs that run at once is done.
+    /// The time at which each of the `sync_depth` sync slots becomes free.
     syncs: Vec<Time>,
     /// Start and end time.
     last_sync: Option<(Time, Time)>,
@@ -104,7 +104,7 @@ impl Disk {
         self.transfer(now, (bytes, 1), slowdown, rng)
     }
 
-    /// Queues a write of `(bytes, seeks)`. Writes complete in order. `slowdown` is in percent.
+    /// Queues a write of `(bytes, seeks)`. Writes complete in order.
     pub fn write(
         &mut self,
         now: Time,
@@ -130,7 +130,7 @@ impl Disk {
         self.last
     }
 
-    /// Returns the end time of the sync that covers a transfer ending at `written`.
+    /// Returns the end time of the sync that covers a transfer ending at `transferred_at`.
     fn schedule_sync(&mut self, written: Time, slowdown: u32, rng: &mut Rng) -> Time {
         if let Some((begins, done)) = self.last_sync
             && self.profile.group_commit
@@ -209,7 +209,7 @@ mod tests {
     #[test]
     fn group_commit_and_sync_depth() {
         let writes = [0, 0, 50_000, 100_005, 300_000];
-        // The second and third are written while the first is synced, the fourth too late for theirs.
+        // Writes 2 and 3 arrive during the first sync and share the second; write 4 just misses it.
         let grouped = [100_010, 200_010, 200_010, 300_010, 400_010];
         assert_eq!(durable_times(1, true, &writes), grouped);
         let single = [100_010, 200_010, 300_010, 400_010, 500_010];

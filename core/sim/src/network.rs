@@ -13,9 +13,9 @@ pub struct LinkProfile {
     pub latency: DelayDistribution,
     /// Bytes per second; 0 is unlimited. Excess traffic queues.
     pub bandwidth: u64,
-    /// Probability in ppm.
+    /// Probability that a message is dropped.
     pub loss: u32,
-    /// Probability in ppm.
+    /// Probability that a message is delivered twice.
     pub duplicate: u32,
     /// Probability in ppm that a message is exempt from FIFO order.
     pub reorder: u32,
@@ -120,7 +120,8 @@ impl NetworkPartition {
     }
 }
 
-/// The scenario names that define both sides of a rule or partition.
+/// The node, group or rack names that the scenario used for each side: `(from, to)` for a link
+/// rule and `(left, right)` for a partition.
 pub type SideNames<'n> = (&'n [String], &'n [String]);
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -143,6 +144,7 @@ struct Link {
     profile: LinkProfile,
     partitioned: bool,
     busy_until: Time,
+    /// Arrival time of the last in-order message; enforces FIFO delivery.
     last_due: Time,
 }
 
@@ -177,6 +179,7 @@ pub struct Network {
     /// One-based index into `links` by sender and receiver; 0 if absent. Rows are shared between
     /// clones, as the size is quadratic.
     table: Vec<Rc<[u32]>>,
+    /// `(sender, receiver, link)`, in order of first use.
     links: Vec<(NodeId, NodeId, Link)>,
     /// Empty until a NIC limit is set.
     nics: Vec<Nic>,

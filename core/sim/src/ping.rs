@@ -18,6 +18,7 @@ pub struct PingConfig {
     pub interval: Duration,
 }
 
+/// Both messages carry the sequence number of the ping.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PingMessage {
     Ping(u32),
@@ -81,6 +82,7 @@ impl Machine for Ping {
     }
 
     fn tear_write(write: u32, _: &mut Rng) -> Option<u32> {
+        // Only the low half reaches the disk.
         Some(write & 0xffff)
     }
 

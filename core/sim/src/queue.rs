@@ -12,7 +12,7 @@ use shardlab_base::{Duration, Time};
 #[derive(Clone, Debug)]
 pub struct EventQueue<T> {
     heap: Vec<u128>,
-    /// Keys that are not in the heap, the soonest last.
+    /// Keys due soon, which bypass the heap. Sorted in descending order.
     near: Vec<u128>,
     /// Items due before this time may go into `near`.
     horizon: Time,
@@ -21,7 +21,7 @@ pub struct EventQueue<T> {
     next_seq: u32,
 }
 
-/// Four children a parent: half the levels of a binary heap, and neighbours in one cache line.
+/// A 4-ary heap has half the depth of a binary heap, and siblings share a cache line.
 const ARITY: usize = 4;
 /// Distance of `horizon` from the last popped item.
 const NEAR: Duration = Duration::millis(8);

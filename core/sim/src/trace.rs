@@ -28,7 +28,7 @@ pub enum SimEventKind<M: Machine> {
     Sent {
         to: NodeId,
         bytes: u32,
-        /// Possibly shortened by `Machine::abridged`.
+        /// Possibly shortened by `Machine::summarize_for_trace`.
         message: M::Message,
     },
     /// Caused by the corresponding `Sent` event.
@@ -114,7 +114,6 @@ pub enum Fault {
         writes: u32,
     },
     ClockSkewed {
-        /// By how many microseconds.
         by: i64,
     },
     ClockRate {
@@ -136,7 +135,7 @@ pub enum Fault {
         before: Unhashed,
         after: Unhashed,
     },
-    /// An in-flight message was delayed, in microseconds.
+    /// An in-flight message was delayed.
     Delayed {
         by: u64,
     },
@@ -183,6 +182,8 @@ impl<M: Machine> Event<M> {
     }
 }
 
+/// Hashes an event. The top four bits of the word after the header identify the event kind.
+///
 /// Takes the fields separately to avoid a store-forwarding stall on a freshly built event.
 #[inline(always)]
 pub(crate) fn digest<M: Machine>(
@@ -263,10 +264,10 @@ impl<M: Machine> Default for Trace<M> {
 }
 
 impl<M: Machine> Trace<M> {
-    /// Adds the next event; its number must be the length so far.
+    /// Appends an event; its `seq` must equal the current length.
     #[cold]
     pub fn push(&mut self, event: Event<M>) {
-        assert!(event.seq == self.len, "events are numbered in the order of the trace");
+        assert!(event.seq == self.len, "event sequence numbers must be contiguous");
         match self.chunks.last_mut() {
             Some(chunk) if chunk.len() < CHUNK_LEN => chunk.push(event),
             _ => {

@@ -118,7 +118,7 @@ impl<M: Machine> World<M> {
         self.now
     }
 
-    /// The number of the next event.
+    /// Sequence number of the next event.
     #[must_use]
     pub fn seq(&self) -> u32 {
         self.trace.seq
@@ -216,7 +216,7 @@ impl<M: Machine> World<M> {
 
     /// Advances time. Panics if that would skip a scheduled event.
     pub fn advance_to(&mut self, until: Time) {
-        assert!(self.next_due().is_none_or(|due| due >= until), "nothing that is due is skipped");
+        assert!(self.next_due().is_none_or(|due| due >= until), "cannot advance past a scheduled event");
         self.now = self.now.max(until);
     }
 
@@ -343,8 +343,8 @@ impl<M: Machine> World<M> {
     }
 
     /// Records a trace event that no machine emitted.
-    pub fn record(&mut self, node: NodeId, record: M::TraceEvent, out: &mut Vec<Event<M>>) {
-        self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Traced(record));
+    pub fn record(&mut self, node: NodeId, event: M::TraceEvent, out: &mut Vec<Event<M>>) {
+        self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Traced(event));
     }
 
     #[inline]
@@ -485,6 +485,7 @@ impl<M: Machine> World<M> {
                     let bytes = M::write_bytes(&write);
                     let size = (bytes, M::write_seeks(&write));
                     let timing = slot.disk.write(self.now, size, slot.slowdown, &mut slot.rng);
+                    // Stay below `u32::MAX`, which is passed to `sync` to mean "all writes".
                     slot.writes = slot.writes.wrapping_add(1) & (u32::MAX >> 1);
                     let delayed_sync =
                         slot.disk.profile.durability_lag.map(|_| (slot.writes, timing.durable_at));
@@ -544,7 +545,7 @@ impl<M: Machine> World<M> {
     }
 }
 
-/// Makes acknowledged writes durable, up to and including number `upto`.
+/// Makes acknowledged writes durable, up to and including `max_write_seq`.
 fn sync<M: Machine>(slot: &mut NodeSlot<M>, upto: u32) {
     while slot.unsynced.front().is_some_and(|(number, _)| *number <= upto) {
         if let Some((_, write)) = slot.unsynced.pop_front() {

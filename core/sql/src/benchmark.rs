@@ -15,7 +15,7 @@ pub const QUERIES: [(&str, &str); 4] = [
         "join and group by country",
         "select u.country, count(*), sum(o.amount) from orders o join users u on o.user_id = u.id group by u.country",
     ),
-    ("the 10 greatest", "select id, amount from orders order by amount desc, id limit 10"),
+    ("top 10 by amount", "select id, amount from orders order by amount desc, id limit 10"),
 ];
 
 /// A loaded cluster. Orders are colocated with their users.
@@ -42,6 +42,6 @@ impl OrdersBenchmark {
 
     /// Runs `QUERIES[query]` and returns whether it produced rows.
     pub fn run_query(&mut self, query: usize) -> bool {
-        self.0.run(QUERIES[query].1).is_ok_and(|it| it.iter().any(|it| !it.rows.is_empty()))
+        self.0.run(QUERIES[query].1).is_ok_and(|replies| replies.iter().any(|reply| !reply.rows.is_empty()))
     }
 }

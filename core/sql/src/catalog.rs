@@ -8,6 +8,7 @@ use super::parse::statement::{IndexScope, ReferentialAction};
 use super::partial_index::IndexPredicate;
 use super::shard::{Sharding, ShardingRule};
 use super::value::{Row, Type, Value};
+use crate::SqlState;
 use alloc::collections::BTreeMap;
 use alloc::format;
 use alloc::rc::Rc;
@@ -147,11 +148,32 @@ impl Table {
         }
     }
 
+    /// Formats an index key as PostgreSQL does in errors, such as `(a, b)=(1, 2)`.
+    fn format_key(&self, index: &Index, key: &[Value]) -> String {
+        let values: Vec<String> = key.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
+        format!("({})=({})", self.format_column_names(&index.columns), values.join(", "))
+    }
+
+    /// The error for a write that duplicates `key`.
     #[must_use]
     pub fn unique_violation(&self, index: &Index, key: &[Value]) -> SqlError {
-        let values: Vec<String> = key.iter().map(|it| it.to_text(Dialect::Postgres)).collect();
-        let (names, values) = (self.format_column_names(&index.columns), values.join(", "));
-        SqlError::new(format!("{} has a row with {names} = {values} already", self.name))
+        let message = format!(
+            "duplicate key value violates unique constraint \"{}\": key {} already exists",
+            index.name,
+            self.format_key(index, key)
+        );
+        SqlError::new(SqlState::UniqueViolation, message)
+    }
+
+    /// The error for building a unique index over rows that share `key`.
+    #[must_use]
+    pub fn index_build_violation(&self, index: &Index, key: &[Value]) -> SqlError {
+        let message = format!(
+            "could not create unique index \"{}\": key {} is duplicated",
+            index.name,
+            self.format_key(index, key)
+        );
+        SqlError::new(SqlState::UniqueViolation, message)
     }
 
     /// Fails if `index` is unique and two rows share a key without NULLs.
@@ -160,10 +182,7 @@ impl Table {
         for row in rows.iter().filter(|_| index.unique) {
             let key = index.key(row);
             if !key.iter().any(Value::is_null) && !keys.intern(&key).1 {
-                return Err(SqlError::new(format!(
-                    "more than one row: {}",
-                    self.unique_violation(index, &key).message
-                )));
+                return Err(self.index_build_violation(index, &key));
             }
         }
         Ok(())
@@ -186,7 +205,7 @@ impl Table {
 impl Catalog {
     #[must_use]
     pub fn table_of_index(&self, index: &str) -> Option<&Rc<Table>> {
-        self.tables.values().find(|it| it.indexes.iter().any(|it| it.name == index))
+        self.tables.values().find(|table| table.indexes.iter().any(|it| it.name == index))
     }
 
     #[must_use]

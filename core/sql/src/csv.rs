@@ -6,6 +6,7 @@
 use super::dialect::Dialect;
 use super::error::{SqlError, SqlResult};
 use super::value::Value;
+use crate::SqlState;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -16,12 +17,12 @@ pub fn read(text: &str, visit: &mut dyn FnMut(&[Value]) -> SqlResult<()>) -> Sql
     let (mut line, mut cells, mut cell) = (0_u64, Vec::new(), String::new());
     while chars.peek().is_some() {
         line += 1;
-        let at_line = move |it: SqlError| it.with_context(&format!("line {line} of the CSV"));
+        let at_line = move |it: SqlError| it.with_context(&format!("CSV line {line}"));
         let (mut in_quotes, mut had_quotes) = (false, false);
         cells.clear();
         loop {
             match chars.next() {
-                None if in_quotes => return Err(at_line(SqlError::new("a quote is not closed"))),
+                None if in_quotes => return Err(at_line(SqlError::new(SqlState::BadCopyFileFormat, "unterminated CSV quoted field"))),
                 Some('"') if in_quotes && chars.next_if_eq(&'"').is_some() => cell.push('"'),
                 Some('"') => (in_quotes, had_quotes) = (!in_quotes, true),
                 Some('\r') if !in_quotes && chars.peek() == Some(&'\n') => {}

@@ -1,9 +1,16 @@
 //! SQL errors with source positions and hints.
 
+use crate::SqlState;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::String;
+use core::fmt;
 use core::ops::Deref;
+
+/// Characters of the offending line that a rendered error shows.
+const MAX_EXCERPT_CHARS: usize = 100;
+/// Characters of that excerpt that may precede the error.
+const MAX_LEADING_CHARS: usize = 60;
 
 /// A half-open byte range of the SQL text.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -34,6 +41,7 @@ impl Deref for SqlError {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SqlErrorDetails {
+    pub state: SqlState,
     /// One sentence without a full stop.
     pub message: String,
     pub span: Option<Span>,
@@ -42,13 +50,20 @@ pub struct SqlErrorDetails {
 
 pub type SqlResult<T> = Result<T, SqlError>;
 
+/// Formats the message and the SQLSTATE on one line.
+impl fmt::Display for SqlError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{} (SQLSTATE {})", self.message, self.state.code())
+    }
+}
+
 impl SqlError {
-    pub fn new(message: impl Into<String>) -> Self {
-        Self(Box::new(SqlErrorDetails { message: message.into(), span: None, hint: None }))
+    pub fn new(state: SqlState, message: impl Into<String>) -> Self {
+        Self(Box::new(SqlErrorDetails { state, message: message.into(), span: None, hint: None }))
     }
 
-    pub fn at(span: Span, message: impl Into<String>) -> Self {
-        Self::new(message).with_span(span)
+    pub fn at(state: SqlState, span: Span, message: impl Into<String>) -> Self {
+        Self::new(state, message).with_span(span)
     }
 
     #[must_use]
@@ -74,7 +89,7 @@ impl SqlError {
     #[must_use]
     pub fn with_suggestion(self, suggestion: Option<&str>) -> Self {
         match suggestion {
-            Some(suggestion) => self.hint(format!("did you mean {suggestion}?")),
+            Some(suggestion) => self.hint(format!("did you mean \"{suggestion}\"?")),
             None => self,
         }
     }
@@ -83,13 +98,13 @@ impl SqlError {
     /// plan, not on the statement's meaning.
     #[must_use]
     pub fn is_interrupted(&self) -> bool {
-        self.message.starts_with("stopped: ")
+        matches!(self.state, SqlState::QueryCanceled | SqlState::OutOfMemory | SqlState::ConfigurationLimitExceeded)
     }
 
     /// Formats the message with the offending line of `text`, carets and the hint.
     #[must_use]
     pub fn render(&self, text: &str) -> String {
-        let mut output = format!("error: {}", self.message);
+        let mut output = format!("error: {self}");
         if let Some(span) = self.span {
             let mut from = (span.start as usize).min(text.len());
             while !text.is_char_boundary(from) {
@@ -100,11 +115,11 @@ impl SqlError {
             let line_number = text[..start].matches('\n').count() + 1;
             let column = text[start..from].chars().count();
             // Clip long lines around the error.
-            let skipped = column.saturating_sub(60);
-            let line: String = text[start..end].chars().skip(skipped).take(100).collect();
+            let skipped = column.saturating_sub(MAX_LEADING_CHARS);
+            let line: String = text[start..end].chars().skip(skipped).take(MAX_EXCERPT_CHARS).collect();
             let line = line.replace(['\t', '\r'], " ");
             let highlighted = text.get(from..(span.end as usize).min(end)).unwrap_or_default();
-            let width = highlighted.chars().count().clamp(1, 100 - (column - skipped).min(99));
+            let width = highlighted.chars().count().clamp(1, MAX_EXCERPT_CHARS - (column - skipped).min(MAX_EXCERPT_CHARS - 1));
             let prefix = format!("line {line_number}: ");
             let indent = " ".repeat(prefix.len() + column - skipped);
             output += &format!("\n{prefix}{line}\n{indent}{}", "^".repeat(width));

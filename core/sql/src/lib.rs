@@ -51,6 +51,7 @@ pub mod partial_index;
 pub mod plan;
 pub mod schema_import;
 pub mod shard;
+pub mod sqlstate;
 pub mod statistics;
 pub mod value;
 
@@ -60,4 +61,5 @@ mod tests;
 pub use dialect::Dialect;
 pub use error::{SqlError, SqlResult};
 pub use gateway::{Cluster, DefaultSharding, Progress, Reply, Settings};
+pub use sqlstate::SqlState;
 pub use value::Value;

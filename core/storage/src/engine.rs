@@ -51,6 +51,8 @@ mod tests {
         }
     }
 
+    /// Runs random operations on a store and a `BTreeMap`. `entry(key number, write ID)` builds an
+    /// entry; the write ID identifies the step that wrote it.
     fn check_against_model<E: OrderedStore>(
         seed: u64,
         key: impl Fn(u64) -> E::Key,

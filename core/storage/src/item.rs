@@ -76,7 +76,7 @@ impl fmt::Debug for Key {
 pub struct Version(pub u64);
 
 impl Version {
-    /// A version greater than `previous`; the node ID breaks ties.
+    /// A version greater than `previous`. The low 8 bits hold the node ID, which breaks ties.
     #[must_use]
     pub fn next(now: u64, node: u32, previous: Self) -> Self {
         Self((now << 8 | u64::from(node & 0xff)).max(previous.0 + 1))
@@ -109,7 +109,6 @@ pub enum Value {
         stamp: u32,
         bytes: u32,
     },
-    /// A tombstone.
     Tombstone,
 }
 
@@ -156,7 +155,7 @@ impl Item {
         Self { key: Key::new(key), version: Version(1), value }
     }
 
-    /// How many bytes it takes on a disk or on the wire.
+    /// Size on disk or on the wire.
     #[must_use]
     pub fn bytes(&self) -> u64 {
         self.key.text().len() as u64 + self.value.bytes() + OVERHEAD

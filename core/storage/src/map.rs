@@ -213,11 +213,11 @@ impl<T: Keyed> CowMap<T> {
         })
     }
 
-    pub fn for_each_mut(&mut self, mut for_each_mut: impl FnMut(&mut T)) {
+    pub fn for_each_mut(&mut self, mut visit: impl FnMut(&mut T)) {
         for bucket in Rc::make_mut(&mut self.buckets) {
             if !bucket.is_empty() {
                 for entry in Rc::make_mut(bucket) {
-                    for_each_mut(entry);
+                    visit(entry);
                 }
             }
         }

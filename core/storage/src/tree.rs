@@ -134,7 +134,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
         }
     }
 
-    /// Merges children `at` and `at + 1`, splitting again if overfull.
+    /// Merges children `index` and `index + 1`, splitting again if overfull.
     fn rebalance(children: &mut Vec<Child<K, V>>, at: usize) {
         if at + 1 >= children.len() {
             return;
@@ -171,7 +171,7 @@ impl<K: Ord + Clone, V: Clone> Node<K, V> {
 }
 
 impl<K: Ord + Clone, V: Clone> CowTree<K, V> {
-    /// How many entries lie between two bounds.
+    /// Number of entries within `bounds`.
     #[must_use]
     pub fn count(&self, bounds: Bounds<'_, K>) -> u64 {
         let (from, to) = self.ranks(bounds);
@@ -282,7 +282,7 @@ impl<'a, K: Ord + Clone, V: Clone> LeafCursor<'a, K, V> {
     }
 }
 
-/// The leaf with the entry of a rank, and how many entries lie before it.
+/// The leaf that contains entry number `rank`, and the rank of that leaf's first entry.
 fn leaf_at<K, V>(root: &Node<K, V>, rank: u64) -> (&[(K, V)], u64) {
     let (mut node, mut before) = (root, 0);
     loop {
@@ -346,7 +346,7 @@ mod tests {
     use super::*;
     use shardlab_base::Rng;
 
-    /// How deep the leaves lie; panics if the invariant does not hold.
+    /// Asserts the tree invariants and returns the depth of the leaves.
     fn depth(node: &Node<u64, u64>, root: bool) -> u32 {
         assert!(
             node.width() <= MAX_FANOUT && (root || node.width() >= MIN_FANOUT),
@@ -388,7 +388,7 @@ mod tests {
                 deepest = deepest.max(depth(&tree.root, true));
             }
         }
-        assert!(deepest >= 2, "a tree of three floors: {deepest}");
+        assert!(deepest >= 2, "expected a leaf depth of at least 2, found {deepest}");
         for key in 0..4_000 {
             tree.delete(&key);
         }
@@ -426,7 +426,7 @@ mod tests {
                 .count(),
             _ => 0,
         };
-        let Node::Inner(children) = &*tree.root else { panic!("it has floors") };
+        let Node::Inner(children) = &*tree.root else { panic!("expected an inner root node") };
         assert_eq!(shared(&tree.root, &copy.root), children.len() - 1);
         assert_eq!(copy.get(&15_000), Some(&(15_000, 0)));
     }

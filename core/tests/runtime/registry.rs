@@ -55,7 +55,7 @@ fn only_invariant_keywords_resolve_to_invariants() {
             "settled",
             "unlocked",
             "bank-total",
-            "no-lock-left",
+            "no-orphaned-locks",
             "serializable-transfers"
         ]
     );

@@ -15,11 +15,12 @@ use crate::generated::{CLIENTS, OPERATIONS, WORKLOADS, Workload, generated};
 use crate::measure::report_target;
 use crate::porcupine::{self, Porcupine};
 
-/// Rounds, of which the fastest counts.
+/// Measurement rounds. The fastest is reported.
 const ROUNDS: u32 = 9;
 const MAX_TIME_RATIO: f64 = 0.5;
-/// Porcupine's timeout: a multiple of our time, and a minimum in seconds.
-const LIMIT: (f64, f64) = (4.0, 0.5);
+/// Porcupine's timeout, as a multiple of our time on the same history.
+const TIMEOUT_FACTOR: f64 = 4.0;
+const MIN_TIMEOUT_SECONDS: f64 = 0.5;
 /// Recorded Porcupine times in seconds: c10-ok, half of the etcd logs, and a lower bound for 50
 /// clients appending to ten keys.
 const C10_OK: f64 = 0.80e-3;
@@ -31,7 +32,7 @@ const MAX_SECONDS_WITHOUT_BASELINE: f64 = 1.0;
 struct Case {
     name: String,
     object: ModelKind,
-    /// Each with the verdict that it must have, if that is known beforehand.
+    /// Each history with its expected verdict, if known.
     histories: Vec<(Rc<History>, Option<Verdict>)>,
     /// Recorded Porcupine time in seconds.
     published: Option<(f64, BaselineScope)>,
@@ -53,24 +54,24 @@ struct Cost {
 }
 
 pub(crate) fn check() -> bool {
-    println!("check: is a history linearizable? Processor time of one thread, loading left out");
+    println!("check: linearizability checking, single-thread CPU time, excluding loading");
     let mut peer = match Porcupine::open() {
         Ok(peer) => Some(peer),
         Err(why) => {
-            println!("  SKIPPED: Porcupine itself. It cannot be had here: {why}");
+            println!("  skipped: Porcupine is unavailable: {why}");
             if let Some(source) = porcupine::source() {
-                println!("  It was wanted from {}, and is not compared with.", source.display());
+                println!("  configured source: {}", source.display());
             }
-            println!("  What it took once stands beside ours, where that is known.");
+            println!("  comparing with recorded baselines instead");
             None
         }
     };
     let external_cases = external_cases();
     if external_cases.is_empty() {
-        println!("  skipped: the histories of others are not here (c10-ok, the logs of etcd)");
+        println!("  skipped: external histories not found (c10-ok, etcd logs)");
     }
     println!(
-        "  generated ones are {OPERATIONS} operations of {CLIENTS} clients, 5 right and 5 wrong"
+        "  generated histories: {OPERATIONS} operations, {CLIENTS} clients, 5 valid and 5 invalid"
     );
     let generated = WORKLOADS.iter().map(|(name, shape)| Case::generated(name, *shape));
     external_cases
@@ -93,7 +94,7 @@ impl Case {
         }
     }
 
-    /// Measures both and prints the line; true if ours is quick enough, and all verdicts are right.
+    /// Measures both checkers. Returns whether the target was met and all verdicts are correct.
     fn run(&self, mut peer: Option<&mut Porcupine>) -> bool {
         let mut cost = Cost::default();
         for (history, expected) in &self.histories {
@@ -102,7 +103,7 @@ impl Case {
             cost.slowest = cost.slowest.max(seconds);
             cost.wrong += u32::from(expected.is_some_and(|expected| expected != verdict));
             let Some(peer) = peer.as_deref_mut() else { continue };
-            match peer.check(history, LIMIT.1.max(LIMIT.0 * seconds)) {
+            match peer.check(history, MIN_TIMEOUT_SECONDS.max(TIMEOUT_FACTOR * seconds)) {
                 Ok((seconds, peer_verdict)) => {
                     cost.theirs += seconds;
                     cost.stopped += u32::from(peer_verdict == Verdict::Unknown);
@@ -133,7 +134,7 @@ impl Case {
             _ if has_peer => {
                 let stopped = match cost.stopped {
                     0 => String::new(),
-                    some => format!(" and more, as it was stopped in {some}"),
+                    some => format!(" or more ({some} timeouts)"),
                 };
                 (
                     cost.ours / cost.theirs,
@@ -141,15 +142,15 @@ impl Case {
                 )
             }
             Some((baseline, BaselineScope::All)) => {
-                (cost.ours / baseline, format!("{ours} against {} once", format_seconds(baseline)))
+                (cost.ours / baseline, format!("{ours} against {} (recorded)", format_seconds(baseline)))
             }
             Some((baseline, BaselineScope::One)) => (
                 cost.slowest / baseline,
-                format!("{slowest} against {} once", format_seconds(baseline)),
+                format!("{slowest} against {} (recorded)", format_seconds(baseline)),
             ),
             None => {
                 let target = format!(
-                    "{} at most; of Porcupine nothing is known here",
+                    "at most {}; no Porcupine baseline",
                     format_seconds(MAX_SECONDS_WITHOUT_BASELINE)
                 );
                 return report_target(
@@ -181,8 +182,8 @@ fn external_cases() -> Vec<Case> {
         files
     };
     let read = |format: Format, file: &PathBuf| {
-        let bytes = std::fs::read(file).expect("a file that is there");
-        (Rc::new(format.read(&bytes).expect("a history")), None)
+        let bytes = std::fs::read(file).expect("failed to read the history");
+        (Rc::new(format.read(&bytes).expect("failed to parse the history")), None)
     };
     let mut cases = Vec::new();
     for file in files("kv") {
@@ -194,7 +195,7 @@ fn external_cases() -> Vec<Case> {
     let logs = files("etcd");
     if !logs.is_empty() {
         cases.push(Case {
-            name: format!("{} logs of etcd", logs.len()),
+            name: format!("{} etcd logs", logs.len()),
             object: ModelKind::CasRegister,
             histories: logs.iter().map(|log| read(Format::Etcd, log)).collect(),
             published: Some((ETCD_LOGS, BaselineScope::All)),
@@ -203,14 +204,14 @@ fn external_cases() -> Vec<Case> {
     cases
 }
 
-/// The processor time of a verdict, the best of several rounds, and the verdict.
+/// Returns the best CPU time in seconds, and the verdict.
 fn time(history: &Rc<History>, object: ModelKind) -> (f64, Verdict) {
     let mut best = f64::INFINITY;
     let mut verdict = Verdict::Unknown;
     for _ in 0..ROUNDS {
         let started = thread_cpu_seconds();
         let mut judgement = LinearizabilityChecker::new(history.clone(), object, Budget::default())
-            .expect("its operations");
+            .expect("the model should support every operation");
         verdict = judgement.decide();
         best = best.min(thread_cpu_seconds() - started);
         if best > 1.0 {

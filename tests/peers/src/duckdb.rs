@@ -3,18 +3,18 @@
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Child, ChildStdout, Command, Stdio};
 
-/// Takes a statement a line, perhaps with CSV for it, and says its processor time in milliseconds and its number of rows.
+/// Reads one `[sql, csv]` JSON request per line and replies with `[cpu_ms, row_count]`.
 const SCRIPT: &str = r#"
 import duckdb, json, sys, tempfile, time
-base = duckdb.connect(config={"threads": 1})
-base.execute("set enable_progress_bar = false")
+connection = duckdb.connect(config={"threads": 1})
+connection.execute("set enable_progress_bar = false")
 print(duckdb.__version__, flush=True)
 for line in sys.stdin:
     text, csv = json.loads(line)
     with tempfile.NamedTemporaryFile("w") as file:
         print(csv, end="", file=file, flush=True)
         began = time.process_time()
-        rows = base.execute(text.replace("$file", file.name)).fetchall()
+        rows = connection.execute(text.replace("$file", file.name)).fetchall()
         print(json.dumps([(time.process_time() - began) * 1000, len(rows)]), flush=True)
 "#;
 
@@ -39,20 +39,20 @@ impl DuckDb {
             Some(Self { python, stdout, version: version.trim().into() })
         });
         if started.is_none() {
-            println!("skipped: DuckDB, which python3 does not have here (pip install duckdb)");
+            println!("skipped: DuckDB is not installed (pip install duckdb)");
         }
         started
     }
 
     fn send(&mut self, text: &str, csv: &str) -> (f64, usize) {
-        let stdin = self.python.stdin.as_mut().expect("a pipe");
-        writeln!(stdin, "{}", serde_json::json!([text, csv])).expect("DuckDB listens");
+        let stdin = self.python.stdin.as_mut().expect("stdin is piped");
+        writeln!(stdin, "{}", serde_json::json!([text, csv])).expect("failed to write to DuckDB");
         let mut line = String::new();
-        self.stdout.read_line(&mut line).expect("DuckDB answers");
-        serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB refuses {text}"))
+        self.stdout.read_line(&mut line).expect("failed to read from DuckDB");
+        serde_json::from_str(&line).unwrap_or_else(|_| panic!("DuckDB rejected {text}"))
     }
 
-    /// The milliseconds of a statement, and how many rows it gives.
+    /// Returns CPU milliseconds and the row count.
     pub(crate) fn query(&mut self, text: &str) -> (f64, usize) {
         self.send(text, "")
     }

@@ -22,7 +22,7 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    /// True if a history of this kind was published with Porcupine, and measured.
+    /// Whether a recorded Porcupine time exists for this workload.
     pub(crate) fn is_published(self) -> bool {
         self.keys == 10 && self.puts + self.cas == 0
     }
@@ -48,16 +48,16 @@ pub(crate) const WORKLOADS: [(&str, Workload); 8] = [
     ),
 ];
 
-/// A history that is linearizable, and the same with one read that found what had long been overwritten.
+/// Returns a linearizable history and a copy with one stale read.
 pub(crate) fn generated(workload: Workload, seed: u64) -> (Rc<History>, Rc<History>) {
-    // A read whose answer is a stale one: near the end, so that all before it is in order.
+    // Inject the stale read as late as possible, so the checker must search a long valid prefix.
     for planted in (0..OPERATIONS * 9 / 10).rev() {
         let (history, injected) = run(workload, seed, Some(planted));
         if injected {
             return (Rc::new(run(workload, seed, None).0), Rc::new(history));
         }
     }
-    unreachable!("some read has something stale to find")
+    unreachable!("no read could be made stale")
 }
 
 /// Simulates clients of an atomic store. Also returns whether the stale read was injected.
@@ -66,7 +66,8 @@ fn run(workload: Workload, seed: u64, planted: Option<u32>) -> (History, bool) {
     let mut record = HistoryRecorder::new(None);
     let keys: Vec<String> = (0..workload.keys).map(|key| format!("k{key}")).collect();
     let mut store: Vec<Vec<(String, u32)>> = vec![vec![(String::new(), 0)]; keys.len()];
-    // Each client's open operation: key, what it does, when it began, and its answer once it took effect.
+    // A client's pending operation: key, the random percentile that selects the operation type,
+    // two operands, invocation step, and the result once the operation has taken effect.
     type PendingOp = (usize, u64, String, String, u32, Option<Result<String, ()>>);
     let mut open: Vec<Option<PendingOp>> = vec![None; CLIENTS as usize];
     let mut names: Vec<String> = (0..CLIENTS).map(|client| format!("c{client}")).collect();
@@ -106,7 +107,7 @@ fn run(workload: Workload, seed: u64, planted: Option<u32>) -> (History, bool) {
                 _ => Input::Get,
             };
             let place = record.intern(&keys[key]);
-            record.call(&names[client], place, input, invoked).expect("idle");
+            record.call(&names[client], place, input, invoked).expect("the client has no pending operation");
             open[client] = Some((key, verb, one, two, moment, None));
             invoked += 1;
             continue;
@@ -137,7 +138,7 @@ fn run(workload: Workload, seed: u64, planted: Option<u32>) -> (History, bool) {
         open[client] = None;
         let reads = verb >= workload.appends + workload.puts + workload.cas;
         if rng.below(100) < workload.lost {
-            record.complete(&names[client], Output::Unknown, invoked).expect("open");
+            record.complete(&names[client], Output::Unknown, invoked).expect("the client has a pending operation");
             names[client].push('\'');
             indeterminate.extend([one, two]);
             continue;
@@ -165,7 +166,7 @@ fn run(workload: Workload, seed: u64, planted: Option<u32>) -> (History, bool) {
                 }
             }
         };
-        record.complete(&names[client], output, invoked).expect("open");
+        record.complete(&names[client], output, invoked).expect("the client has a pending operation");
     }
     (record.into_history(), injected)
 }

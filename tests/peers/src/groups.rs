@@ -94,7 +94,7 @@ fn advance(
     world.advance_to(until);
 }
 
-/// Events a simulated second.
+/// Events per simulated second.
 fn idle(groups: u32, quiet_after: u32) -> u64 {
     let mut world = build_world(groups, quiet_after, Duration::ZERO);
     let mut events = 0;
@@ -106,7 +106,7 @@ fn idle(groups: u32, quiet_after: u32) -> u64 {
 
 #[derive(Clone, Copy, Debug, Default)]
 struct LoadStats {
-    /// Proposals a second of processor time.
+    /// Proposals per CPU second.
     rate: f64,
     messages: f64,
     writes: f64,
@@ -172,27 +172,27 @@ pub(crate) fn groups() -> bool {
     let (resting, many) = (idle(100, quiet), idle(1_000, quiet));
     let mut passed = true;
     let events = |count: u64| format!("{count} events/s");
-    passed &= report_target("idle: one group, never quiet", &events(one), "the measure", one > 0);
+    passed &= report_target("idle: one group, no quiescence", &events(one), "baseline", one > 0);
     passed &= report_target(
-        "idle: 100 groups, never quiet",
+        "idle: 100 groups, no quiescence",
         &events(awake),
-        "(heartbeats share envelopes)",
+        "(heartbeats are coalesced)",
         true,
     );
     passed &= report_target(
         "idle: 100 groups",
         &events(resting),
-        "at most 3 times one",
+        "at most 3x the baseline",
         resting <= 3 * one,
     );
     passed &=
-        report_target("idle: 1,000 groups", &events(many), "at most 3 times one", many <= 3 * one);
+        report_target("idle: 1,000 groups", &events(many), "at most 3x the baseline", many <= 3 * one);
     for groups in [1, 100, 1_000] {
         let load = loaded(groups);
         let label = format!("loaded: {groups} groups");
         let measured = format!("{:.0} /s", load.rate);
         let more = format!(
-            "proposals of processor time; {:.2} messages and {:.2} writes each",
+            "proposals per CPU second; {:.2} messages and {:.2} writes each",
             load.messages, load.writes
         );
         passed &= report_target(&label, &measured, &more, load.all_committed);

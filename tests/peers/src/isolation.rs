@@ -8,29 +8,29 @@ use crate::measure::report_target;
 
 const TRANSACTIONS: u32 = 100_000;
 const ACCESSES: u32 = 4;
-/// Seconds of processor time for all of them.
+/// CPU time budget for the whole history.
 const SECONDS_MAX: f64 = 2.0;
 /// Maximum slowdown for a tenfold input.
 const GROWTH_MAX: f64 = 15.0;
 
 pub(crate) fn isolation() -> bool {
     println!(
-        "isolation: {ACCESSES} accesses to lists in each transaction; nobody else judges natively"
+        "isolation: {ACCESSES} list accesses per transaction; no native baseline available"
     );
     let (few, many) = (time(TRANSACTIONS / 10), time(TRANSACTIONS));
     let growth = many / few;
-    let target = format!("at most {SECONDS_MAX} s of processor time");
+    let target = format!("at most {SECONDS_MAX} s of CPU time");
     let fast = report_target(
         &format!("{TRANSACTIONS} transactions"),
         &format!("{many:.2} s"),
         &target,
         many <= SECONDS_MAX,
     );
-    let target = format!("at most {GROWTH_MAX} times as long as for a tenth of them");
+    let target = format!("at most {GROWTH_MAX}x for 10x the input");
     fast & report_target("growth", &format!("{growth:.1}"), &target, growth <= GROWTH_MAX)
 }
 
-/// The fastest of three judgements.
+/// Best of three rounds, in CPU seconds.
 fn time(count: u32) -> f64 {
     let history = serial(count);
     let round = |_| {
@@ -47,7 +47,7 @@ fn serial(count: u32) -> TxnHistory {
     let mut lists = std::collections::BTreeMap::new();
     for number in 0..count {
         let accesses = (0..ACCESSES).map(|part| {
-            // New keys come all the time, as each is written some forty times only.
+            // Use a sliding window of keys to keep the lists short.
             let key =
                 history.symbols.intern(&format!("k{}", number / 200 * 20 + rng.below(20) as u32));
             let list: &mut Vec<_> = lists.entry(key).or_default();

@@ -16,7 +16,7 @@ const EVENTS: u64 = 1_000_000;
 const MIN_EVENTS_PER_SECOND: f64 = 5e6;
 
 pub(crate) fn kernel() -> bool {
-    println!("kernel: every node calls its neighbour as soon as it has its answer");
+    println!("kernel: each node pings its neighbour in a closed loop");
     let mut rates = Vec::new();
     let mut passed = true;
     for nodes in [5, 50, 1_000] {
@@ -25,7 +25,7 @@ pub(crate) fn kernel() -> bool {
         let measured = format!("{:.2} M events/s", ours / 1e6);
         let published = rate(|| crate::nexosim::ping(nodes as usize, EVENTS).unwrap_or_default());
         let target = format!(
-            "5 M/s; NeXosim does {:.2} M/s, a bare heap {:.2} M/s, {:.1} times as many",
+            "5 M/s; NeXosim {:.2} M/s, bare heap {:.2} M/s ({:.1}x ours)",
             published / 1e6,
             heap / 1e6,
             heap / ours

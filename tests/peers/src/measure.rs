@@ -17,6 +17,6 @@ pub(crate) fn rate(mut work: impl FnMut() -> u64) -> f64 {
 
 /// Prints a measurement with its target and returns `passed`.
 pub(crate) fn report_target(label: &str, measured: &str, target: &str, passed: bool) -> bool {
-    println!("{label:<44} {measured:>16}   {} {target}", if passed { "holds:" } else { "MISSED:" });
+    println!("{label:<44} {measured:>16}   {} {target}", if passed { "met:" } else { "MISSED:" });
     passed
 }

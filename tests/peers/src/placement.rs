@@ -30,7 +30,7 @@ fn now() -> Duration {
     Duration::new(spent.tv_sec as u64, spent.tv_nsec as u32)
 }
 
-/// A hasher that is nothing but the finalizer.
+/// A hasher that only applies the `mix` finalizer.
 #[derive(Clone, Default)]
 struct Mix(u64);
 
@@ -61,7 +61,7 @@ impl BuildHasher for BuildMix {
     }
 }
 
-/// A point of a node, for rings that know no vnodes.
+/// Node and point index, for crates without built-in virtual nodes.
 #[derive(Clone, Hash, PartialEq, Eq)]
 struct Vnode(u32, u32);
 
@@ -78,12 +78,12 @@ impl conhash::Node for Named {
 type BatchLookup = Box<dyn Fn(&[u64]) -> u64>;
 type Contestant = (&'static str, BatchLookup);
 
-/// The loop is compiled together with the lookup, so that no call lies between.
+/// Generic, so that `lookup` is inlined into the timed loop.
 fn batch_lookup(lookup: impl Fn(u64) -> u64 + 'static) -> BatchLookup {
     Box::new(move |keys| keys.iter().fold(0, |sum, key| sum.wrapping_add(lookup(*key))))
 }
 
-/// The plainest ring: a sorted row and a binary search.
+/// Baseline ring: binary search in a sorted array of `(position, node)` points.
 #[derive(Clone)]
 struct ReferenceRing(Vec<(u64, u32)>);
 
@@ -128,7 +128,7 @@ impl ReferenceRing {
         found
     }
 
-    /// A plain merge of two sorted rows.
+    /// Merges the sorted `points` into a copy of the ring.
     fn merged(&self, points: &[(u64, u32)]) -> Vec<(u64, u32)> {
         let mut row = Vec::with_capacity(self.0.len() + points.len());
         let (mut left, mut right) = (self.0.iter().peekable(), points.iter().peekable());
@@ -192,7 +192,7 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
     let jumper = jumphash::JumpHasher::new();
     let table = maglev::Maglev::with_hasher(ids, BuildMix);
     vec![
-        ("reference: sorted row, binary search", batch_lookup(move |key| row.get(mix(key)).into())),
+        ("reference: sorted array, binary search", batch_lookup(move |key| row.get(mix(key)).into())),
         ("ring", batch_lookup(move |key| ring.owner_at(mix(key)).map_or(0, |node| node.0.into()))),
         (
             "hashring 0.3.6, as shipped",
@@ -208,9 +208,9 @@ fn contestants(nodes: u32) -> Vec<Contestant> {
             }),
         ),
         ("hash-rings 1.1.0, mix", batch_lookup(move |key| (*tree.get_node(&key)).into())),
-        ("three copies: reference", batch_lookup(move |key| three.three(mix(key))[2].into())),
+        ("three replicas: reference", batch_lookup(move |key| three.three(mix(key))[2].into())),
         (
-            "three copies: ring",
+            "three replicas: ring",
             batch_lookup(move |key| {
                 walk.owners(spot(key), 3).as_slice().last().map_or(0, |node| node.0.into())
             }),
@@ -242,7 +242,7 @@ fn get(node: Option<u32>) -> u64 {
     node.unwrap_or(0).into()
 }
 
-/// Nanoseconds a lookup of each contestant, and its ratio to the first one: medians over rounds.
+/// Returns each contestant's median nanoseconds per lookup and median ratio to the first.
 fn lookups(contestants: &[Contestant]) -> Vec<(f64, f64)> {
     let keys: Vec<u64> = (0..KEYS as u64).map(|n| mix(n ^ 0x5eed)).collect();
     let mut times = vec![Vec::new(); contestants.len()];
@@ -276,8 +276,7 @@ fn median(values: &mut [f64]) -> f64 {
     values[values.len() / 2]
 }
 
-/// The median ratio of the time of one piece of work to that of another, by turns; and the first
-/// one's median time in microseconds.
+/// Alternates both closures. Returns the median time ratio and the subject's median microseconds.
 fn ratio(mut one: impl FnMut(), mut two: impl FnMut()) -> (f64, f64) {
     let (mut ratios, mut micros) = (Vec::new(), Vec::new());
     for _ in 0..2 * ROUNDS + 1 {
@@ -321,7 +320,7 @@ pub(crate) fn placement() -> bool {
     for (nodes, bar) in [(10, 0.30), (100, 0.25), (1_000, 0.12)] {
         let all = contestants(nodes);
         let found = lookups(&all);
-        println!("{nodes} nodes, {VNODES} points a node        ns a lookup    to the reference");
+        println!("{nodes} nodes, {VNODES} vnodes each            ns/lookup    vs reference");
         for ((name, _), (nanos, ratio)) in all.iter().zip(&found) {
             println!("  {name:<42} {nanos:>9.1} {ratio:>15.2}");
         }
@@ -348,12 +347,12 @@ pub(crate) fn placement() -> bool {
             "at least 4 times",
             fastest / ring >= 4.0,
         );
-        let copies = of("three copies: ring") / of("three copies: reference");
-        let to_lookup = of("three copies: ring");
+        let copies = of("three replicas: ring") / of("three replicas: reference");
+        let to_lookup = of("three replicas: ring");
         passed &= report_target(
-            "three distinct copies",
+            "three distinct replicas",
             &format!("{to_lookup:.2}"),
-            &format!("within 2 of a lookup of the reference ({copies:.2} of its walk)"),
+            &format!("at most 2x a reference lookup ({copies:.2}x its replica lookup)"),
             to_lookup <= 2.0,
         );
     }
@@ -383,7 +382,7 @@ fn joins() -> bool {
             format!("{micros:.0} µs, {ratio:.2}"),
         );
         if nodes < 1_000 {
-            // The bound is for a thousand nodes; with few, working the points out is most of it.
+            // No target for small rings, where hashing the new points dominates.
             println!("{label:<44} {measured:>16}   of a plain sorted merge");
         } else {
             passed &= report_target(
@@ -414,7 +413,7 @@ fn tables() -> bool {
         passed &= report_target(
             &format!("maglev's table, {nodes} nodes, {size} slots"),
             &format!("{micros:.0} µs, {ratio:.2}"),
-            "within 1.2 of the plainest one",
+            "at most 1.2x the paper's algorithm",
             ratio <= 1.2,
         );
     }

@@ -1,7 +1,7 @@
-//! Porcupine, the published checker in Go, as a process that is handed one history after the other.
+//! Runs Porcupine, the Go linearizability checker, as a long-lived child process.
 //!
-//! Its module comes from Go's proxy, or from the folder that `PORCUPINE_SOURCE` names. The driver that
-//! holds the stopwatch is ours (`tests/peers/porcupine`); what it times is `CheckEvents` alone.
+//! The module comes from the Go proxy or from `PORCUPINE_SOURCE`. Our driver in
+//! `tests/peers/porcupine` times only the call to `CheckEvents`.
 
 use std::fmt::Write as _;
 use std::io::{BufRead, BufReader, Write as _};
@@ -39,7 +39,7 @@ impl Porcupine {
             .spawn()
             .map_err(|error| error.to_string())?;
         let (Some(stdin), Some(stdout)) = (child.stdin.take(), child.stdout.take()) else {
-            return Err("it has no pipes".to_owned());
+            return Err("the child process has no stdin or stdout".to_owned());
         };
         Ok(Self { child, stdin, stdout: BufReader::new(stdout) })
     }
@@ -76,14 +76,14 @@ pub(crate) fn source() -> Option<PathBuf> {
     std::env::var_os(SOURCE).map(PathBuf::from)
 }
 
-/// Compiles the driver into a folder of its own, with the module from where it can be had.
+/// Builds the driver in `scratch` and returns the executable's path.
 fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
     std::fs::create_dir_all(scratch).map_err(|error| error.to_string())?;
     let go_mod = driver.join("go.mod");
     let mut module = std::fs::read_to_string(go_mod).map_err(|error| error.to_string())?;
     if let Some(source) = source() {
         let source = source.canonicalize();
-        let source = source.map_err(|error| format!("the folder of {SOURCE}: {error}"))?;
+        let source = source.map_err(|error| format!("invalid {SOURCE}: {error}"))?;
         let _ = write!(module, "\nreplace {MODULE} => {}\n", source.display());
     }
     let modules = scratch.join("go.mod");
@@ -96,7 +96,7 @@ fn build(driver: &Path, scratch: &Path) -> Result<PathBuf, String> {
         return Ok(program);
     }
     let stderr = String::from_utf8_lossy(&built.stderr);
-    Err(stderr.trim().lines().last().unwrap_or("go says nothing").to_owned())
+    Err(stderr.trim().lines().last().unwrap_or("go build failed without output").to_owned())
 }
 
 /// Serializes a history for the driver. Omits unobservable operations. Pending operations return at
@@ -114,7 +114,7 @@ fn dump(history: &History, limit: f64) -> Result<String, String> {
             Input::Delete => ('d', ABSENT, ABSENT),
             Input::Cas(from, to) => ('c', from, to),
             Input::PutAt(..) | Input::Transaction(_) | Input::Batch(..) => {
-                return Err("Porcupine is asked of single keys of stores and registers".to_owned());
+                return Err("the Porcupine driver supports only single-key operations".to_owned());
             }
         };
         appends |= verb == 'a';

@@ -25,7 +25,7 @@ use crate::measure::{rate, report_target};
 const PROPOSALS: usize = 100_000;
 const ROUNDS: usize = 7;
 const BYTES: usize = 16;
-/// Events of one round of a whole session.
+/// Events per round of the session benchmark.
 const SESSION_EVENTS: u32 = 500_000;
 
 fn now() -> std::time::Duration {
@@ -124,10 +124,10 @@ impl RaftRsCluster {
             }
             done += batch_len;
             cluster.pump()?;
-            assert_eq!(cluster.committed[0], done, "raft-rs has committed all at its leader");
+            assert_eq!(cluster.committed[0], done, "the raft-rs leader should have committed the batch");
         }
         let time = now() - started;
-        assert_eq!(cluster.committed, [PROPOSALS; 3], "raft-rs has committed all everywhere");
+        assert_eq!(cluster.committed, [PROPOSALS; 3], "every raft-rs node should have committed all entries");
         Ok(Cost { time, messages: cluster.messages })
     }
 }
@@ -243,25 +243,25 @@ impl ShardlabCluster {
             cluster.with_node(0, |node, ctx| assert!(node.propose(commands, ctx).is_ok()));
             done += batch_len;
             cluster.pump();
-            assert_eq!(cluster.committed[0], done, "ours has committed all at its leader");
+            assert_eq!(cluster.committed[0], done, "the leader should have committed the batch");
         }
         let time = now() - started;
-        assert_eq!(cluster.committed, [PROPOSALS; 3], "ours has committed all everywhere");
+        assert_eq!(cluster.committed, [PROPOSALS; 3], "every node should have committed all entries");
         Cost { time, messages: cluster.messages }
     }
 }
 
 // --- Side by side --------------------------------------------------------------------------------
 
-/// Nanoseconds a proposal: the best and the median.
+/// Best and median nanoseconds per proposal.
 fn nanos(costs: &mut [Cost]) -> (f64, f64) {
     costs.sort_by_key(|cost| cost.time);
     let each = |cost: &Cost| cost.time.as_nanos() as f64 / PROPOSALS as f64;
     (each(&costs[0]), each(&costs[costs.len() / 2]))
 }
 
-/// Events a second of a whole simulated cluster: five nodes, their network and disks, every event
-/// written and hashed, a proposal every 200 microseconds of simulated time.
+/// Simulates five nodes with network, disks and tracing, at one proposal per 200 µs. Returns the
+/// number of events.
 fn cluster(proposals: u64) -> u64 {
     let mut world: World<Node> = World::new(7, LinkProfile::default());
     let members = ours::Membership::from_voters((0..5).map(NodeId)).into();
@@ -297,13 +297,13 @@ fn cluster(proposals: u64) -> u64 {
     }
     run(&mut world, Duration::seconds(1));
     let all = (0..5).map(NodeId).filter_map(|node| world.machine(node));
-    assert!(all.into_iter().all(|node| node.applied().0 > proposals), "all is applied everywhere");
+    assert!(all.into_iter().all(|node| node.applied().0 > proposals), "every node should have applied all entries");
     u64::from(world.seq())
 }
 
 pub(crate) fn raft() -> bool {
     println!(
-        "raft: three nodes in memory, 16-byte entries, 100,000 proposals, beside raft-rs 0.7.0"
+        "raft: three nodes in memory, 16-byte entries, 100,000 proposals, vs raft-rs 0.7.0"
     );
     let mut passed = true;
     for (batch, max_ratio, max_messages) in [(1, 0.5, 8.0), (64, 0.7, 0.125)] {
@@ -321,7 +321,7 @@ pub(crate) fn raft() -> bool {
         let (a, b) = (nanos(&mut own), nanos(&mut theirs));
         let ratio = a.0 / b.0;
         let target = format!(
-            "at most {max_ratio}: best {:.0} ns a proposal against {:.0}, median {:.0} against {:.0}",
+            "at most {max_ratio}: best {:.0} ns per proposal against {:.0}, median {:.0} against {:.0}",
             a.0, b.0, a.1, b.1
         );
         let name = format!("  {batch} at a time, CPU against raft-rs");
@@ -329,7 +329,7 @@ pub(crate) fn raft() -> bool {
         let each = own[0].messages as f64 / PROPOSALS as f64;
         let peer = theirs[0].messages as f64 / PROPOSALS as f64;
         let target = format!("at most {max_messages}; raft-rs {peer:.4}");
-        let name = format!("  {batch} at a time, messages a proposal");
+        let name = format!("  {batch} at a time, messages per proposal");
         // The last batch is partial.
         let slack = 8.0 / PROPOSALS as f64;
         passed &=
@@ -338,14 +338,14 @@ pub(crate) fn raft() -> bool {
     let rate = rate(|| cluster(20_000));
     let measured = format!("{:.2} M events/s", rate / 1e6);
     let target = "1 M/s at least, with network, disk and trace";
-    passed &= report_target("  a simulated cluster of five", &measured, target, rate >= 1e6);
+    passed &= report_target("  a simulated cluster of five nodes", &measured, target, rate >= 1e6);
     let rate = session_rate();
     let measured = format!("{:.2} M events/s", rate / 1e6);
-    let target = "1 M/s at least, with clients, stores, laws and measures too";
-    passed & report_target("  a session of five", &measured, target, rate >= 1e6)
+    let target = "at least 1 M/s, including clients, stores, invariants and metrics";
+    passed & report_target("  a session of five nodes", &measured, target, rate >= 1e6)
 }
 
-/// Events a second of a whole session of a replicated store, as the page computes it.
+/// Events per second of a full Raft session, configured as in the web app.
 pub(crate) fn session_rate() -> f64 {
     rate(|| u64::from(run_events(LABS, RAFT_SCENARIO, SESSION_EVENTS).event_count()))
 }

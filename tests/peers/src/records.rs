@@ -28,7 +28,7 @@ fn files(dir: &Path, found: &mut Vec<PathBuf>) {
     }
 }
 
-/// Operators of one rank are one chain for us, which is worked out from left to right.
+/// Precedence of the operators that our parser flattens into left-associative chains.
 fn precedence(expr: &Expr) -> Option<u8> {
     let Expr::BinaryOp { op, .. } = expr else { return None };
     match op {
@@ -40,7 +40,7 @@ fn precedence(expr: &Expr) -> Option<u8> {
     }
 }
 
-/// A text as sqlparser understands it.
+/// Prints `text` with parentheses that make sqlparser's grouping explicit.
 fn parenthesize(text: &str) -> Option<String> {
     let parser = Parser::new(&SQLiteDialect {}).with_recursion_limit(400);
     let mut statements = parser.try_with_sql(text).ok()?.parse_statements().ok()?;
@@ -86,17 +86,17 @@ pub(crate) fn records() -> bool {
     let mut paths = Vec::new();
     files(&Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../shared/outside/slt"), &mut paths);
     if paths.is_empty() {
-        println!("skipped: the records of sqllogictest, which do not lie beside the repository");
+        println!("skipped: sqllogictest corpus not found");
         return true;
     }
     let (mut ours, mut theirs, mut count, mut refused, mut differ) = (0.0, 0.0, 0, 0, 0);
     for path in paths {
-        let text = std::fs::read(&path).expect("a file");
+        let text = std::fs::read(&path).expect("failed to read the file");
         let records =
-            slt::parse(&path, &String::from_utf8_lossy(&text), "sqlite").expect("records");
+            slt::parse(&path, &String::from_utf8_lossy(&text), "sqlite").expect("failed to parse the file");
         let mut cluster =
             Cluster::new(Settings { shards: 1, dialect: Dialect::Sqlite, ..Settings::default() });
-        let lite = Connection::open_in_memory().expect("SQLite");
+        let lite = Connection::open_in_memory().expect("failed to open SQLite");
         for batch in records.chunks(500) {
             ours += time_ms(|| batch.iter().for_each(|it| drop(cluster.run(&it.sql)))).0;
             let all = |text: &str| {
@@ -119,14 +119,14 @@ pub(crate) fn records() -> bool {
         }
     }
     let (ratio, target) = (ours / theirs, format!("5x at most; {:.1} s", theirs / 1e3));
-    let read = format!("none; of {count}, of which sqlparser refuses {refused}");
+    let read = format!("0 of {count}; sqlparser rejects {refused}");
     report_target(
-        "sqllogictest on one shard beside SQLite",
+        "sqllogictest on one shard vs SQLite",
         &format!("{ratio:.2}x"),
         &target,
         ratio <= 5.0,
     ) & report_target(
-        "statements that sqlparser reads otherwise",
+        "statements that sqlparser parses differently",
         &differ.to_string(),
         &read,
         differ == 0,

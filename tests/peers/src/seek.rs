@@ -18,12 +18,12 @@ pub(crate) fn seek() -> bool {
     let before = resident_mb();
     let mut session = run_events(LABS, RING_SCENARIO, EVENTS);
     let memory = resident_mb() - before;
-    println!("seek: {} events of a ring of 8 nodes with 3 copies", session.event_count());
+    println!("seek: {} events, ring of 8 nodes with 3 replicas", session.event_count());
     let quick = measure_seeks(&mut session);
     let target = format!("{MEMORY_MB_MAX} MB at most");
     quick
         & report_target(
-            "  memory for all of it",
+            "  total memory",
             &format!("{memory:.0} MB"),
             &target,
             memory <= MEMORY_MB_MAX,
@@ -45,7 +45,7 @@ pub(crate) fn measure_seeks(session: &mut Session) -> bool {
     let (median, max) = (times_ms[times_ms.len() / 2], times_ms[times_ms.len() - 1]);
     let target = format!("{SEEK_MS_MAX} ms at most; the median is {median:.2} ms");
     report_target(
-        "  the slowest of 200 steps to any moment",
+        "  slowest of 200 random seeks",
         &format!("{max:.2} ms"),
         &target,
         max <= SEEK_MS_MAX,

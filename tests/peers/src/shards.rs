@@ -20,7 +20,7 @@ end 60s
 
 pub(crate) fn shards() -> bool {
     let mut session = run_events(LABS, STORE, u32::MAX);
-    assert_eq!(session.frontier_time(), session.end(), "the run is not cut");
+    assert_eq!(session.frontier_time(), session.end(), "the run should not be truncated");
     let events = session.event_count();
     println!(
         "shards: a minute of 100 groups and 1,000 shards on three machines, 50 clients, {events} events"

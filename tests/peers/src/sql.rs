@@ -1,8 +1,8 @@
-//! SQL over one shard and over eight, beside SQLite and DuckDB.
+//! Compares SQL on one and eight shards with SQLite and DuckDB.
 //!
-//! Method: a million orders of a hundred thousand users, the same rows in all four, everything in memory and on one thread.
-//! Each round asks all of them in turn; the processor time is taken, and the median of the rounds after the first. What counts
-//! is the ratio within one run. A lookup comes as a text each time, or is prepared; all values of its rows are read.
+//! All engines hold the same 1,000,000 orders and 100,000 users in memory and use one thread.
+//! Engines are interleaved, and the result is the median per-round ratio of CPU times. Point
+//! lookups are measured both prepared and unprepared, and read every column.
 
 use rusqlite::Connection;
 use rustix::time::{ClockId, clock_gettime};
@@ -44,14 +44,14 @@ fn ratio(one: &[f64], other: &[f64]) -> f64 {
     median(&one.iter().zip(other).map(|(one, other)| one / other).collect::<Vec<_>>())
 }
 
-/// The rows of an answer as texts, in order.
+/// Returns the result rows, formatted for comparison.
 fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
-    let mut statement = sqlite.prepare_cached(query).expect("a query");
+    let mut statement = sqlite.prepare_cached(query).expect("failed to prepare the query");
     let width = statement.column_count();
-    let mut rows = statement.query([]).expect("rows");
+    let mut rows = statement.query([]).expect("query failed");
     let mut all = Vec::new();
-    while let Some(row) = rows.next().expect("a row") {
-        let cells = (0..width).map(|at| match row.get_ref(at).expect("a value") {
+    while let Some(row) = rows.next().expect("row access failed") {
+        let cells = (0..width).map(|at| match row.get_ref(at).expect("column index out of range") {
             rusqlite::types::ValueRef::Integer(number) => number.to_string(),
             rusqlite::types::ValueRef::Real(number) => format!("{number:.3}"),
             other => other.as_str().unwrap_or_default().to_owned(),
@@ -62,7 +62,7 @@ fn query_sqlite(sqlite: &Connection, query: &str) -> Vec<String> {
 }
 
 fn query_shardlab(cluster: &mut Cluster, query: &str) -> Vec<String> {
-    let reply = cluster.run(query).expect("an answer").remove(0);
+    let reply = cluster.run(query).expect("query failed").remove(0);
     let value = |value: &Value| match value {
         Value::Numeric(number) => format!("{:.3}", number.to_f64()),
         value => value.to_text(Dialect::Postgres),
@@ -70,21 +70,21 @@ fn query_shardlab(cluster: &mut Cluster, query: &str) -> Vec<String> {
     reply.rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect()
 }
 
-/// Gives both peers our rows.
+/// Copies the cluster's tables into SQLite and DuckDB.
 fn fill(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb>) {
-    sqlite.execute_batch(&format!("{TABLES} begin")).expect("tables");
+    sqlite.execute_batch(&format!("{TABLES} begin")).expect("failed to create tables");
     duck.iter_mut().for_each(|duck| _ = duck.query(TABLES));
     for table in ["users", "orders"] {
-        let rows = from.run(&format!("select * from {table}")).expect("rows").remove(0).rows;
+        let rows = from.run(&format!("select * from {table}")).expect("query failed").remove(0).rows;
         let marks = vec!["?"; rows[0].len()].join(", ");
         let mut insert =
-            sqlite.prepare(&format!("insert into {table} values ({marks})")).expect("a statement");
+            sqlite.prepare(&format!("insert into {table} values ({marks})")).expect("failed to prepare the statement");
         for row in &rows {
             let values = row.iter().map(|value| match value {
                 Value::Integer(number) => rusqlite::types::Value::Integer(*number),
                 value => value.to_text(Dialect::Postgres).into(),
             });
-            insert.execute(rusqlite::params_from_iter(values)).expect("a row");
+            insert.execute(rusqlite::params_from_iter(values)).expect("row access failed");
         }
         if let Some(duck) = duck {
             duck.load(
@@ -96,10 +96,10 @@ fn fill(from: &mut Cluster, sqlite: &Connection, duck: &mut Option<DuckDb>) {
             );
         }
     }
-    sqlite.execute_batch("commit; create index orders_user on orders (user_id)").expect("an index");
+    sqlite.execute_batch("commit; create index orders_user on orders (user_id)").expect("failed to create the index");
 }
 
-/// The geometric mean of the four queries' least times on one shard, for the same in a browser.
+/// Native baseline for wasm: geometric mean of each query's best milliseconds on one shard.
 pub(crate) fn time() -> f64 {
     let (mut orders, mut min) = (OrdersBenchmark::new(1), [f64::MAX; 4]);
     for at in 0..60 {
@@ -111,9 +111,9 @@ pub(crate) fn time() -> f64 {
 pub(crate) fn sql() -> bool {
     let (OrdersBenchmark(mut single), OrdersBenchmark(mut sharded)) =
         (OrdersBenchmark::new(1), OrdersBenchmark::new(8));
-    let (sqlite, mut duck) = (Connection::open_in_memory().expect("SQLite"), DuckDb::new());
+    let (sqlite, mut duck) = (Connection::open_in_memory().expect("failed to open SQLite"), DuckDb::new());
     fill(&mut single, &sqlite, &mut duck);
-    println!("SQL beside SQLite {}, processor time of one thread", rusqlite::version());
+    println!("SQL vs SQLite {}, single-thread CPU time", rusqlite::version());
     let mut passed = true;
     let mut compare = |label: &str, ours: &[f64], peer: &[f64], max: f64| {
         let (ratio, expected) =
@@ -136,21 +136,21 @@ pub(crate) fn sql() -> bool {
             ducks.extend(duck.as_mut().map(|duck| duck.query(query).0));
         }
         println!("{label}: {:.1} ms", median(&ones));
-        compare("one shard beside SQLite", &ones, &lites, 0.10);
+        compare("one shard vs SQLite", &ones, &lites, 0.10);
         if duck.is_some() {
-            compare("one shard beside DuckDB", &ones, &ducks, 1.0);
+            compare("one shard vs DuckDB", &ones, &ducks, 1.0);
         }
-        compare("eight shards beside one", &eights, &ones, 1.2);
+        compare("eight shards vs one", &eights, &ones, 1.2);
     }
     for (label, column, max) in [("by key", "id", 1.5), ("by an index", "user_id", 1.0)] {
         let numbers = || (0..LOOKUPS).map(|at| 1 + at * 7_919 % USERS);
         let text = format!("select * from orders where {column} = $1");
         let texts: Vec<String> = numbers().map(|it| text.replace("$1", &it.to_string())).collect();
         let (mut bound, prepared) =
-            (sqlite.prepare(&text).expect("a query"), single.prepare(&text).expect("a query"));
+            (sqlite.prepare(&text).expect("failed to prepare the query"), single.prepare(&text).expect("failed to prepare the query"));
         let read = |mut rows: rusqlite::Rows<'_>| {
             let mut count = 0;
-            while let Some(row) = rows.next().expect("a row") {
+            while let Some(row) = rows.next().expect("row access failed") {
                 count += (0..6).filter(|at| row.get_ref(*at).is_ok()).count() / 6;
             }
             count
@@ -158,20 +158,20 @@ pub(crate) fn sql() -> bool {
         let mut times = [const { Vec::new() }; 4];
         for _ in 0..=ROUNDS {
             let all: [(f64, usize); 4] = [
-                time_ms(|| numbers().map(|it| read(bound.query([it]).expect("rows"))).sum()),
+                time_ms(|| numbers().map(|it| read(bound.query([it]).expect("query failed"))).sum()),
                 time_ms(|| {
-                    numbers().map(|it| single.execute(&prepared, it).expect("rows").len()).sum()
+                    numbers().map(|it| single.execute(&prepared, it).expect("query failed").len()).sum()
                 }),
                 time_ms(|| {
                     texts
                         .iter()
                         .map(|it| {
-                            read(sqlite.prepare(it).expect("a query").query([]).expect("rows"))
+                            read(sqlite.prepare(it).expect("failed to prepare the query").query([]).expect("query failed"))
                         })
                         .sum()
                 }),
                 time_ms(|| {
-                    texts.iter().map(|it| single.run(it).expect("rows")[0].rows.len()).sum()
+                    texts.iter().map(|it| single.run(it).expect("query failed")[0].rows.len()).sum()
                 }),
             ];
             assert!(all.iter().all(|it| it.1 == all[0].1), "{label}: {all:?}");
@@ -179,10 +179,10 @@ pub(crate) fn sql() -> bool {
         }
         let as_texts = ratio(&times[3], &times[2]);
         println!(
-            "{LOOKUPS} lookups {label}: {:.1} ms; as texts {as_texts:.2}x of SQLite's",
+            "{LOOKUPS} lookups {label}: {:.1} ms; unprepared {as_texts:.2}x of SQLite's",
             median(&times[1])
         );
-        compare("prepared, beside SQLite", &times[1], &times[0], max);
+        compare("prepared, vs SQLite", &times[1], &times[0], max);
     }
     passed
 }

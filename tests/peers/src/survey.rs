@@ -8,12 +8,12 @@ use shardlab::session::Session;
 
 use crate::measure::report_target;
 
-/// Events' worth of work of one step, as the page's worker takes it.
+/// Work budget per step, in events. Matches the web worker.
 const STEP: u32 = 12_500;
-/// Rounds, of which the fastest counts.
+/// Measurement rounds. The fastest is reported.
 const ROUNDS: usize = 3;
 
-/// Strategies as the page compares them, in the order of its table.
+/// A scenario with one cluster per placement strategy.
 fn text() -> String {
     let mut text = String::new();
     for strategy in shardlab::labs::placement::views::STRATEGIES {
@@ -58,11 +58,11 @@ pub(crate) fn survey() -> bool {
     };
     let Some(best) = (0..ROUNDS).map(|_| round(&text)).min_by_key(sum) else { return false };
     println!(
-        "survey: 1,000,000 keys on 10 nodes; placed, then with one more node, then with one less"
+        "bulk placement: 1,000,000 keys on 10 nodes, then one join and one leave"
     );
     println!(
         "  {:<42} {:>13.1} ms",
-        "keys written down, hashed and counted",
+        "key generation and hashing",
         best.0.as_secs_f64() * 1e3
     );
     for (strategy, time) in &best.1 {
@@ -70,5 +70,5 @@ pub(crate) fn survey() -> bool {
     }
     let all = sum(&best);
     let measured = format!("{:.0} ms", all.as_secs_f64() * 1e3);
-    report_target("  all of it, natively", &measured, "2 s at most", all <= Duration::from_secs(2))
+    report_target("  total, native", &measured, "2 s at most", all <= Duration::from_secs(2))
 }

@@ -1,4 +1,5 @@
-//! TPC-H's 22 queries at scale 0.1 on one shard, beside DuckDB. `cargo lab tpch` compares the answers digit by digit.
+//! Times the 22 TPC-H queries at scale factor 0.1 on one shard against DuckDB. Only row counts are
+//! compared here; `cargo lab tpch` verifies the results.
 
 use std::fmt::Display;
 
@@ -16,19 +17,19 @@ const ROUNDS: usize = 5;
 pub(crate) fn tpch() -> bool {
     let Some(mut duck) = DuckDb::new() else { return true };
     let mut cluster = Cluster::new(Settings { shards: 1, ..Settings::default() });
-    cluster.run(SCHEMA).expect("tables");
+    cluster.run(SCHEMA).expect("failed to create tables");
     duck.query(&SCHEMA.replace(" shard by reference", ""));
     let mut load = |table: &str, rows: &mut dyn Iterator<Item = Box<dyn Display + '_>>| {
         let rows: Vec<String> = rows.map(|row| format!("{row}\n")).collect();
         duck.load(table, &rows.concat());
         for some in rows.chunks(50_000) {
-            cluster.run(&format!("copy {table} from csv $${}$$", some.concat())).expect("rows");
+            cluster.run(&format!("copy {table} from csv $${}$$", some.concat())).expect("query failed");
         }
     };
     macro_rules! load {
         ($($table:literal $generator:ident $record:ident),*) => {$(
-            let made = generators::$generator::new(0.1, 1, 1);
-            load($table, &mut made.iter().map(|row| Box::new(csv::$record::new(row)) as _));
+            let generator = generators::$generator::new(0.1, 1, 1);
+            load($table, &mut generator.iter().map(|row| Box::new(csv::$record::new(row)) as _));
         )*};
     }
     load!(
@@ -37,12 +38,12 @@ pub(crate) fn tpch() -> bool {
         "part" PartGenerator PartCsv, "partsupp" PartSuppGenerator PartSuppCsv,
         "orders" OrderGenerator OrderCsv, "lineitem" LineItemGenerator LineItemCsv
     );
-    println!("TPC-H at 0.1 beside DuckDB {}, processor time of one thread", duck.version);
+    println!("TPC-H SF 0.1 vs DuckDB {}, single-thread CPU time", duck.version);
     let mut logs = Vec::new();
     for query in QUERIES.split_terminator(";\n") {
         let (mut ours, mut theirs) = (Vec::new(), Vec::new());
         for _ in 0..=ROUNDS {
-            let (time, rows) = time_ms(|| cluster.run(query).expect("an answer")[0].rows.len());
+            let (time, rows) = time_ms(|| cluster.run(query).expect("query failed")[0].rows.len());
             let (other, wanted) = duck.query(query);
             assert_eq!(rows, wanted, "{query}");
             ours.push(time);
@@ -58,7 +59,7 @@ pub(crate) fn tpch() -> bool {
     }
     let mean = (logs.iter().sum::<f64>() / logs.len() as f64).exp();
     report_target(
-        "TPC-H beside DuckDB, geometric mean",
+        "TPC-H vs DuckDB, geometric mean",
         &format!("{mean:.2}x"),
         "1.5x at most",
         mean <= 1.5,

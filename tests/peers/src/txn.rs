@@ -22,16 +22,15 @@ use crate::check::thread_cpu_seconds;
 use crate::measure::report_target;
 
 const ROUNDS: usize = 9;
-/// A difference of a tenth between runs of 10 ms needs many more to stand out from the noise.
+/// Rounds for tight targets: a 10% difference between 10 ms runs needs many samples.
 const CLOSE_ROUNDS: usize = 201;
-/// Rows of the table, and statements of a transaction on it.
 const ROWS: i64 = 100_000;
 const STATEMENTS: u64 = 10;
 const TRANSACTIONS: u64 = 10_000;
 const SIBENCH_ROWS: i64 = 100;
 const INTERLEAVED_TXNS: u64 = 20_000;
 const CONCURRENCY: usize = 8;
-/// Accounts of the bank, all of which run on one machine.
+/// Accounts in the bank workload.
 const ACCOUNTS: i64 = 1_000;
 const CHECKED_TXNS: u32 = 100_000;
 const ACCESSES_PER_TXN: u32 = 4;
@@ -40,18 +39,18 @@ pub(crate) fn txn() -> bool {
     println!("txn: {ROWS} rows in memory; {STATEMENTS} statements in each transaction");
     let mut passed = true;
     for (label, max, engine, map) in [
-        ("reads of a row beside a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
-        ("writes of a row beside a BTreeMap", 2.5, writes, map_writes),
-        ("scans of 100 rows beside a BTreeMap", 2.0, scans, map_scans),
-        ("ranges of 100 keys beside a BTreeMap", 2.0, ranges, map_ranges),
+        ("reads of a row vs a BTreeMap", 2.5, reads as fn() -> f64, map_reads as fn() -> f64),
+        ("writes of a row vs a BTreeMap", 2.5, writes, map_writes),
+        ("scans of 100 rows vs a BTreeMap", 2.0, scans, map_scans),
+        ("ranges of 100 keys vs a BTreeMap", 2.0, ranges, map_ranges),
         (
-            "SIBENCH, serializable beside repeatable read",
+            "SIBENCH, serializable vs repeatable read",
             1.1,
             || sibench(IsolationLevel::Serializable),
             || sibench(IsolationLevel::RepeatableRead),
         ),
         (
-            "bank, serializable beside repeatable read",
+            "bank, serializable vs repeatable read",
             1.1,
             || bank(IsolationLevel::Serializable),
             || bank(IsolationLevel::RepeatableRead),
@@ -63,14 +62,14 @@ pub(crate) fn txn() -> bool {
             report_target(label, &format!("{ratio:.3}"), &format!("at most {max}"), ratio <= max);
     }
     let (few, many) = (time_checker(CHECKED_TXNS / 10), time_checker(CHECKED_TXNS));
-    let label = format!("judge of {CHECKED_TXNS} transactions of {ACCESSES_PER_TXN} accesses");
+    let label = format!("checking {CHECKED_TXNS} transactions of {ACCESSES_PER_TXN} accesses");
     passed &= report_target(&label, &format!("{many:.2} s"), "at most 2 s", many <= 2.0);
     let growth = many / few;
     passed
         & report_target(
             "growth",
             &format!("{growth:.1}"),
-            "at most 15 times a tenth of them",
+            "at most 15x for 10x the input",
             growth <= 15.0,
         )
 }
@@ -97,7 +96,7 @@ fn map() -> BTreeMap<i64, i64> {
     (0..ROWS).map(|key| (key, key)).collect()
 }
 
-/// Transactions one after the other, each with some statements.
+/// Runs transactions serially, drawing statements from `next`.
 fn run(engine: &mut Engine, transactions: u64, mut next: impl FnMut(&mut Rng) -> Statement) {
     let mut rng = Rng::derive(15, 60);
     for number in 0..transactions {
@@ -152,7 +151,7 @@ fn map_writes() -> f64 {
     })
 }
 
-/// A hundred rows from any key on.
+/// Range reads of 100 rows from a random key.
 fn ranges() -> f64 {
     timed(table(), |engine| {
         run(engine, TRANSACTIONS / 10, |rng| Statement::Read(Filter::Range(random_key(rng), 100)));
@@ -170,7 +169,7 @@ fn map_ranges() -> f64 {
     })
 }
 
-/// All rows of a small table, which are 100.
+/// Full scans of a 100-row table.
 fn scans() -> f64 {
     timed(Engine::new((0..100).map(|key| (key, key))), |engine| {
         run(engine, TRANSACTIONS / 10, |_| Statement::Read(Filter::All));
@@ -217,6 +216,7 @@ fn run_interleaved(
 ) -> f64 {
     timed(Engine::new((0..rows).map(|key| (key, key))), |engine| {
         let mut rng = Rng::derive(15, 61);
+        // Per slot: the transaction, its remaining statements (reversed), and whether it is blocked.
         let mut open: Vec<(TransactionId, Vec<Statement>, bool)> = Vec::new();
         open.resize_with(CONCURRENCY, || (engine.begin(level), Vec::new(), false));
         let (mut begun, mut aborted) = (0, 0_u32);
@@ -243,7 +243,7 @@ fn run_interleaved(
                 begun += 1;
                 while let Some((id, step)) = engine.resume_next() {
                     let one = open.iter_mut().find(|(of, ..)| *of == id);
-                    let (_, statements, waits) = one.expect("it is open");
+                    let (_, statements, waits) = one.expect("a resumed transaction is open");
                     *waits = matches!(step, StatementStatus::Blocked(_));
                     if matches!(step, StatementStatus::Failed(_)) {
                         statements.clear();

@@ -42,7 +42,7 @@ pub(super) fn raft_session(dist: &Path) -> Result<bool, String> {
         MIN_SESSION_RATE / 1e6,
         native / 1e6
     );
-    Ok(report_target("  a session of five, wasm in Chromium", &measured, &target, passed))
+    Ok(report_target("  a session of five nodes, wasm in Chromium", &measured, &target, passed))
 }
 
 /// Compares four SQL queries in wasm with a fresh native measurement.
@@ -55,7 +55,7 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
     let ratio = times.iter().product::<f64>().powf(0.25) / native;
     let target = format!("1.6x at most; the geometric mean of {times:.1?} ms against {native:.1}");
     Ok(report_target(
-        "four queries, wasm in Chromium beside native",
+        "four queries, wasm in Chromium vs native",
         &format!("{ratio:.2}x"),
         &target,
         ratio <= 1.6,
@@ -65,16 +65,16 @@ pub(super) fn sql(dist: &Path) -> Result<bool, String> {
 /// Events per second of a wasm export that returns its event count.
 fn rate(dist: &Path, function: &str, arguments: &[Value]) -> Result<f64, String> {
     let (_site, window) = release_page(dist)?;
-    let script = "const [name, given, rounds] = arguments;
+    let script = "const [name, args, rounds] = arguments;
         let best = 0;
         for (let round = 0; round < rounds; round += 1) {
             const began = performance.now();
-            const count = window.wasmBindings[name](...given);
+            const count = window.wasmBindings[name](...args);
             best = Math.max(best, count / (performance.now() - began) * 1000);
         }
         return best;";
     let rate = window.run_async(script, &[function.into(), arguments.into(), ROUNDS.into()])?;
-    rate.as_f64().ok_or_else(|| format!("{function} gives no number"))
+    rate.as_f64().ok_or_else(|| format!("{function} did not return a number"))
 }
 
 /// Measures seek latency and memory use over a million events.
@@ -87,16 +87,16 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
         window.run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(moments)])?;
     let mut numbers = result.as_array().into_iter().flatten().filter_map(Value::as_f64);
     let (Some(events), Some(bytes)) = (numbers.next(), numbers.next()) else {
-        return Err("bench_seek gives no numbers".to_owned());
+        return Err("bench_seek returned no measurements".to_owned());
     };
     let mut times_ms: Vec<f64> = numbers.collect();
     times_ms.sort_by(f64::total_cmp);
     let (Some(max), Some(median)) = (times_ms.last(), times_ms.get(times_ms.len() / 2)) else {
-        return Err("bench_seek took no steps".to_owned());
+        return Err("bench_seek performed no seeks".to_owned());
     };
     println!("seek in Chromium: {events} events of the same ring");
     let target = format!("100 ms at most; the median is {median:.2} ms");
-    let label = "  the slowest of 200 steps to any moment";
+    let label = "  slowest of 200 random seeks";
     let quick = report_target(label, &format!("{max:.2} ms"), &target, *max <= 100.0);
     let megabytes = bytes / 1e6;
     let measured = format!("{megabytes:.0} MB");
@@ -110,7 +110,7 @@ pub(super) fn seek(dist: &Path) -> Result<bool, String> {
     let again =
         window.run_async(script, &[RING_SCENARIO.into(), SEEK_EVENTS.into(), json!(moments)])?;
     let more = (again[1].as_f64().unwrap_or(f64::NAN) - bytes) / 1e6;
-    let label = "  more for another such run after it";
+    let label = "  memory growth on a second run";
     Ok(quick
         & small
         & report_target(label, &format!("{more:.0} MB"), "20 MB at most", more <= 20.0))
@@ -155,7 +155,7 @@ const COMPARE_PLACEMENTS: &str = "
             if (now > placed) rows[placed][1] += took; else keys += took;
             placed = now;
         }
-        if (!best || all < best.all) best = { all, keys, rows, told: responses.length };
+        if (!best || all < best.all) best = { all, keys, rows, messages: responses.length };
     }
     worker.terminate();
     return best;";
@@ -174,10 +174,10 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
         &[text.into(), PLACEMENT_ROUNDS.into()],
     )?;
     let number = |value: &Value| value.as_f64().unwrap_or(f64::NAN);
-    println!("survey in Chromium's worker: the same keys; and the lookup is timed");
+    println!("bulk placement in a Chromium worker, including lookup timing");
     println!(
         "  {:<42} {:>13.1} ms",
-        "keys written down, hashed and counted",
+        "key generation and hashing",
         number(&found["keys"])
     );
     for row in found["rows"].as_array().into_iter().flatten() {
@@ -185,9 +185,9 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
         println!("  {strategy:<42} {:>13.1} ms   one more node moves {moved}", number(&row[1]));
     }
     let all = number(&found["all"]);
-    let target = format!("2000 ms at most; told in {} messages", number(&found["told"]));
+    let target = format!("2000 ms at most; {} worker messages", number(&found["messages"]));
     Ok(report_target(
-        "  all of it, from question to answer",
+        "  total, from request to response",
         &format!("{all:.0} ms"),
         &target,
         all <= 2_000.0,
@@ -197,30 +197,30 @@ pub(super) fn placement(dist: &Path) -> Result<bool, String> {
 /// Generates a serial list-append history and times parsing and checking in the worker.
 const CHECK_HISTORY: &str = "
     const lines = [], lists = new Map();
-    let dice = 7, made = 0;
-    const below = (most) => (dice = dice * 48271 % 2147483647) % most;
+    let rngState = 7, lastValue = 0;
+    const below = (bound) => (rngState = rngState * 48271 % 2147483647) % bound;
     for (let at = 0; at < arguments[0]; at += 1) {
         const value = [0, 1, 2, 3].map(() => {
             const key = (at >> 3) + below(100), list = lists.get(key) ?? [];
             if (below(2)) return ['r', key, list];
-            lists.set(key, [...list, (made += 1)]);
-            return ['append', key, made];
+            lists.set(key, [...list, (lastValue += 1)]);
+            return ['append', key, lastValue];
         });
-        const asked = value.map(([f, key, it]) => [f, key, f === 'r' ? null : it]);
-        lines.push({ type: 'invoke', f: 'txn', process: at % 10, value: asked }, { type: 'ok', f: 'txn', process: at % 10, value });
+        const invocation = value.map(([f, key, it]) => [f, key, f === 'r' ? null : it]);
+        lines.push({ type: 'invoke', f: 'txn', process: at % 10, value: invocation }, { type: 'ok', f: 'txn', process: at % 10, value });
     }
     const bytes = new TextEncoder().encode(lines.map((it) => JSON.stringify(it)).join('\\n'));
     const responses = await run({ History: { format: 'elle-append', bytes } }, (it) => !it.Progress);
     const { Checked, Invalid } = responses.at(-1).response;
-    return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.story.holds, reason: Checked.story.reason };";
+    return Invalid ?? { took: Checked.elapsed_ms, holds: Checked.report.holds, reason: Checked.report.reason };";
 
 /// Checks 100,000 transactions in the worker.
 pub(super) fn isolation_checker(dist: &Path) -> Result<bool, String> {
     let (_site, window) = release_page(dist)?;
     let found = window.run_async(&format!("{WORKER}{CHECK_HISTORY}"), &[100_000.into()])?;
     let took = found["took"].as_f64().filter(|_| found["holds"] == true);
-    let took = took.ok_or_else(|| format!("a serial history came to: {found:.300}"))?;
-    let label = "  100,000 read and judged in the worker";
+    let took = took.ok_or_else(|| format!("unexpected result for a serial history: {found:.300}"))?;
+    let label = "  parse and check 100,000 transactions";
     Ok(report_target(label, &format!("{took:.0} ms"), "5000 ms at most", took <= 5_000.0))
 }
 

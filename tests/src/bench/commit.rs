@@ -6,7 +6,8 @@ use shardlab::session::Session;
 
 use super::report_target;
 
-/// For five participants: message delays until the client knows, messages between groups, and rounds of consensus in all.
+/// Costs with five participants: message delays until the client's reply, messages between groups,
+/// and total consensus rounds.
 const EXPECTED_COSTS: [(&str, [f64; 3]); 4] = [
     ("two-phase", [8.0, 20.0, 11.0]),
     ("parallel", [6.0, 15.0, 5.0]),
@@ -52,7 +53,7 @@ pub(super) fn commit() -> Result<bool, String> {
     for (shards, theirs) in SPANNER_LATENCIES {
         let [their_mean, their_p99] = theirs.map(|it| it as f64 / 1e3);
         let world = "network latency longtail 1ms p99 10ms";
-        let options = "two-phase, at-first, commit-wait 2500us";
+        let options = "two-phase, shard-coordinated, commit-wait 2500us";
         let [mean, p99] = measure(world, options, shards, ["latency", "p99"])?.map(|it| it * 1e3);
         println!(
             "{shards:>12} {mean:>6.1} ms {p99:>6.1} ms {their_mean:>15.1} ms {their_p99:>6.1} ms"

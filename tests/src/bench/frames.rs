@@ -28,20 +28,20 @@ const OPEN: &str = "
 
 /// Plays for six seconds. Returns frame rate, p95 frame interval and simulated seconds elapsed.
 const PLAY: &str = "
-    await new Promise(go => setTimeout(go, 4000));
-    const moment = () => document.querySelector('[data-role=clock]').dataset.at;
-    const [from, times] = [moment(), []];
+    await new Promise(resolve => setTimeout(resolve, 4000));
+    const simTime = () => document.querySelector('[data-role=clock]').dataset.at;
+    const [from, times] = [simTime(), []];
     document.querySelector('[data-role=play]').click();
     while (times.length < 2 || times.at(-1) - times[0] < 6000) times.push(await new Promise(requestAnimationFrame));
     const gaps = times.slice(1).map((it, at) => it - times[at]).sort((one, other) => one - other);
-    return [gaps.length * 1000 / (times.at(-1) - times[0]), gaps[Math.floor(gaps.length * .95)], (moment() - from) / 1e6];";
+    return [gaps.length * 1000 / (times.at(-1) - times[0]), gaps[Math.floor(gaps.length * .95)], (simTime() - from) / 1e6];";
 
 /// Milliseconds from clicking Pause to the next paint.
 const PAUSE: &str = "
     const [button, began] = [document.querySelector('[data-role=play]'), performance.now()];
     if (button.ariaLabel !== 'Pause') return null;
     button.click();
-    await new Promise(go => requestAnimationFrame(() => setTimeout(go)));
+    await new Promise(resolve => requestAnimationFrame(() => setTimeout(resolve)));
     return performance.now() - began;";
 
 pub(super) fn frames(dist: &Path) -> Result<bool, String> {
@@ -49,10 +49,10 @@ pub(super) fn frames(dist: &Path) -> Result<bool, String> {
     for (view, role) in [("results", "show-results"), ("nodes", "show-ring")] {
         passed &= with_page(dist, "gallery=reads-laboratory", |window| {
             window.click(&format!("[data-role='{role}']"))?;
-            measure_frame_rate(window, &format!("  eight clusters, their {view}"))
+            measure_frame_rate(window, &format!("  eight clusters, {view} view"))
         })?;
     }
-    // A minute of it has more than a million events.
+    // One simulated minute produces over a million events.
     passed &= with_page(dist, &encode_link(&RING_SCENARIO.replace("600s", "60s")), |window| {
         window.click("[data-role='section-branches'] button")?;
         window.click("[data-role='fork']")?;

@@ -19,13 +19,13 @@ pub fn run(name: &str, dist: &Path) -> Result<bool, String> {
         "txn" => browser::isolation_checker(dist),
         "sql" => browser::sql(dist),
         "stage" => Ok(stage::stage(dist)? & frames::frames(dist)?),
-        "shell" => page_load::page_load(dist),
+        "page-load" => page_load::page_load(dist),
         _ => Err(format!("unknown benchmark `{name}`")),
     }
 }
 
 /// Prints a measurement with its target and returns `passed`.
 fn report_target(label: &str, measured: &str, target: &str, passed: bool) -> bool {
-    println!("{label:<44} {measured:>16}   {} {target}", if passed { "holds:" } else { "MISSED:" });
+    println!("{label:<44} {measured:>16}   {} {target}", if passed { "met:" } else { "MISSED:" });
     passed
 }

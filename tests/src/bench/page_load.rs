@@ -20,7 +20,7 @@ const ONE_LINE: &str =
 /// Milliseconds from the last byte of HTML to first contentful paint.
 const PAINTED: &str = "
     const paint = () => performance.getEntriesByName('first-contentful-paint')[0];
-    while (!paint()) await new Promise((go) => setTimeout(go, 20));
+    while (!paint()) await new Promise((resolve) => setTimeout(resolve, 20));
     return paint().startTime - performance.getEntriesByType('navigation')[0].responseEnd;";
 
 /// Target for the median time from the first request until the start page is interactive.
@@ -36,17 +36,17 @@ const CPU_SLOWDOWN: u32 = 4;
 const WATCH: &str = "
     globalThis.longest = 0;
     new PerformanceObserver((list) => {
-        for (const task of list.getEntries()) if (!globalThis.live) globalThis.longest = Math.max(globalThis.longest, task.duration);
+        for (const task of list.getEntries()) if (!globalThis.interactiveAt) globalThis.longest = Math.max(globalThis.longest, task.duration);
     }).observe({ type: 'longtask', buffered: true });
-    const look = () => {
-        const there = !document.getElementById('shell')
+    const poll = () => {
+        const isRendered = !document.getElementById('shell')
             && document.querySelector('[data-role=hero-add]')
             && document.querySelectorAll('.hero [data-role=storage]').length === 4;
-        // A second frame can only begin when nothing holds the page any more.
-        if (there) requestAnimationFrame(() => (globalThis.live = performance.now()));
-        else requestAnimationFrame(look);
+        // The next frame starts only once the main thread is free.
+        if (isRendered) requestAnimationFrame(() => (globalThis.interactiveAt = performance.now()));
+        else requestAnimationFrame(poll);
     };
-    look();";
+    poll();";
 
 pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
     let plain = paths::scratch().join("one-line");
@@ -60,11 +60,11 @@ pub(super) fn page_load(dist: &Path) -> Result<bool, String> {
             window.resize(1440, 900)?;
             window.navigate(&site.address())?;
             let span = window.run_async(PAINTED, &[])?;
-            samples.push(span.as_f64().ok_or("the browser does not tell when it painted")?);
+            samples.push(span.as_f64().ok_or("the browser reported no paint timing")?);
         }
     }
     let [plain, page] = samples.map(SampleStats::new);
-    println!("shell: {STARTS} starts in a new Chromium, with everything on this machine");
+    println!("page load: {STARTS} loads from localhost, each in a fresh Chromium");
     let quiet = format!("{:.0} ms", plain.median);
     println!("  {:<42} {quiet:>16}   {plain}", "one line of text, first paint after HTML");
     let measured = format!("{:.0} ms", page.median);
@@ -103,7 +103,7 @@ fn interactive(dist: &Path, encoding: Encoding) -> Result<bool, String> {
 
 /// Loads the page with a cold cache. Returns time to interactive, longest task and kB transferred.
 fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[SampleStats; 3], String> {
-    const RESULTS: &str = "return [live, longest,
+    const RESULTS: &str = "return [interactiveAt, longest,
         performance.getEntries().reduce((sum, entry) => sum + (entry.encodedBodySize ?? 0), 0) / 1e3]";
     let network = json!({
         "offline": false,
@@ -120,7 +120,7 @@ fn throttled_loads(site: &StaticServer, cpu_slowdown: u32) -> Result<[SampleStat
         window.devtools("Emulation.setCPUThrottlingRate", &json!({ "rate": cpu_slowdown }))?;
         window.devtools("Page.addScriptToEvaluateOnNewDocument", &json!({ "source": WATCH }))?;
         window.navigate(&site.address())?;
-        window.wait_until("globalThis.live")?;
+        window.wait_until("globalThis.interactiveAt")?;
         let results = window.run(RESULTS, &[])?;
         for (index, samples) in samples.iter_mut().enumerate() {
             samples.push(results[index].as_f64().ok_or("the page reported no load timings")?);
@@ -145,6 +145,6 @@ impl SampleStats {
 
 impl std::fmt::Display for SampleStats {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "of all starts {:.0} to {:.0} ms", self.min, self.max)
+        write!(f, "range {:.0} to {:.0} ms", self.min, self.max)
     }
 }

@@ -12,7 +12,7 @@ use crate::webdriver::{Engine, Window};
 /// Fifty nodes with about a thousand messages in flight.
 const BUSY_SCENARIO: &str = "\
 title    A crowded stage
-summary  Fifty nodes, a thousand messages in the air.
+summary  Fifty nodes, a thousand messages in flight.
 seed     7
 end      60s
 network  latency 80ms..120ms
@@ -23,19 +23,19 @@ traffic  c: 5000/s, 80% get 20% put
 
 /// Times every callback of a frame, and the distance between frames.
 const WATCH: &str = "
-    window.frames_taken = []; window.frames_at = [];
-    const ask = window.requestAnimationFrame.bind(window);
+    window.frameDurations = []; window.frameStarts = [];
+    const requestFrame = window.requestAnimationFrame.bind(window);
     const record = (at, took) => {
-        const last = window.frames_at.length - 1;
+        const last = window.frameStarts.length - 1;
         // Several callbacks of one frame count together.
-        if (window.frames_at[last] === at) window.frames_taken[last] += took;
-        else { window.frames_at.push(at); window.frames_taken.push(took); }
+        if (window.frameStarts[last] === at) window.frameDurations[last] += took;
+        else { window.frameStarts.push(at); window.frameDurations.push(took); }
     };
     window.requestAnimationFrame = (call) => {
         let began;
-        const id = ask((at) => { began = performance.now(); call(at); });
+        const id = requestFrame((at) => { began = performance.now(); call(at); });
         // Leptos renders in microtasks, which run between the two callbacks.
-        ask((at) => began && record(at, performance.now() - began));
+        requestFrame((at) => began && record(at, performance.now() - began));
         return id;
     };";
 
@@ -45,15 +45,15 @@ const FRAME_STATS: &str = "
     const painted = () => [...document.querySelectorAll('.stage canvas')]
         .reduce((sum, canvas) => sum + Number(canvas.dataset.painted ?? 0), 0)
         + document.querySelectorAll('[data-flight]').length;
-    await new Promise(go => setTimeout(go, 2000));
-    const from = window.frames_taken.length;
-    let least = painted();
-    const watch = setInterval(() => least = Math.min(least, painted()), 50);
-    await new Promise(go => setTimeout(go, 6000));
+    await new Promise(resolve => setTimeout(resolve, 2000));
+    const from = window.frameDurations.length;
+    let minPainted = painted();
+    const watch = setInterval(() => minPainted = Math.min(minPainted, painted()), 50);
+    await new Promise(resolve => setTimeout(resolve, 6000));
     clearInterval(watch);
-    const taken = window.frames_taken.slice(from).sort((one, other) => one - other);
+    const taken = window.frameDurations.slice(from).sort((one, other) => one - other);
     return [taken.length / 6, taken[taken.length >> 1] ?? 0, taken[Math.floor(taken.length * .99)] ?? 0,
-            taken[taken.length - 1] ?? 0, document.querySelectorAll('[data-role=storage]').length, least,
+            taken[taken.length - 1] ?? 0, document.querySelectorAll('[data-role=storage]').length, minPainted,
             document.querySelector('.speed output').textContent];";
 
 pub(super) fn stage(dist: &Path) -> Result<bool, String> {
@@ -69,18 +69,18 @@ pub(super) fn stage(dist: &Path) -> Result<bool, String> {
     let frames = window.run_async(FRAME_STATS, &[])?;
     let number = |index: usize| frames[index].as_f64().unwrap_or_default();
     let speed = frames[6].as_str().unwrap_or_default();
-    println!("stage: six seconds of a crowd at {speed} speed in Chromium");
+    println!("stage: six seconds of a busy scenario at {speed} speed in Chromium");
     let (rate, median, p99, max) = (number(0), number(1), number(2), number(3));
     let (nodes, min) = (number(4), number(5));
     let nodes_ok = report_target("  nodes on the stage", &format!("{nodes}"), "50", nodes >= 50.0);
     let target = "1000 at least in every frame, as painted";
     let messages_ok =
-        report_target("  messages in the air", &format!("{min}"), target, min >= 1000.0);
+        report_target("  messages in flight", &format!("{min}"), target, min >= 1000.0);
     let rate_ok =
         report_target("  frames a second", &format!("{rate:.1}"), "58 at least", rate >= 58.0);
     let target = format!("33 ms at most; median {median:.1} ms, p99 {p99:.1} ms");
     let frame_time_ok = report_target(
-        "  our own code in the longest frame",
+        "  script time of the longest frame",
         &format!("{max:.1} ms"),
         &target,
         max <= 33.0,

@@ -6,23 +6,23 @@ use super::lab::{self, LabPage};
 use super::{ANIMATIONS_SETTLED, RING, TestContext, ensure};
 use crate::webdriver::Engine;
 
-pub(super) fn works_by_keys_alone(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     lab.0.window.run("document.activeElement.blur()", &[])?;
     lab.0.window.key("Space")?;
-    lab.until("time to pass", |lab| Ok(lab.time_micros()? > 100_000))?;
+    lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 100_000))?;
     lab.0.window.key("Space")?;
-    lab.until("time to stand", |lab| Ok(!lab.is_playing()?))?;
+    lab.until("playback to pause", |lab| Ok(!lab.is_playing()?))?;
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     lab.0.window.key("c")?;
     lab.until_text_has("crash n2")?;
     lab.0.window.key("Control+z")?;
-    lab.until("the text without it", |lab| Ok(!lab.text()?.contains("crash n2")))?;
+    lab.until("the crash to be undone", |lab| Ok(!lab.text()?.contains("crash n2")))?;
     lab.0.window.key("?")?;
     lab.0.window.find("[data-role='keys']")?;
     lab.0.window.key("Escape")?;
-    lab.until("no list of keys", |lab| {
+    lab.until("the shortcut list to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='keys']")?.is_empty())
     })?;
     // From the top of the page, Tab reaches a node, and Enter opens it.
@@ -59,7 +59,7 @@ fn panels_have_room(ctx: &mut TestContext<'_>, height: u32) -> Result<(), String
         ctx.window.run("scrollTo(0, 0)", &[])?;
         ctx.window.click(&format!("#tab-{tab}"))?;
         let seen = ctx.window.run_async(&format!("await {ANIMATIONS_SETTLED}; {in_sight}"), &[])?;
-        let content = format!("in a window {height} px high, {seen} px of the tab {tab} are seen");
+        let content = format!("only {seen} px of the {tab} tab are visible at a window height of {height} px");
         ensure(seen.as_f64() >= Some(200.0), content)?;
     }
     Ok(())
@@ -76,20 +76,20 @@ pub(super) fn works_zoomed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.page_started = true;
     let script = "const page = frames[0].document;
         const roles = ['share', 'play', 'show-results', 'replica'].map(it => `[data-role=${it}]`);
-        const covered = [...roles, '#tab-log', '.editor-field'].filter(words => {
-            const control = page.querySelector(words);
+        const covered = [...roles, '#tab-log', '.editor-field'].filter(selector => {
+            const control = page.querySelector(selector);
             control.scrollIntoView({ block: 'center', inline: 'center', behavior: 'instant' });
             const box = control.getBoundingClientRect();
             return !control.contains(page.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2));
         });
-        return [...covered, ...(page.documentElement.scrollWidth > 320 ? ['it scrolls aside'] : [])].join(', ');";
+        return [...covered, ...(page.documentElement.scrollWidth > 320 ? ['it scrolls horizontally'] : [])].join(', ');";
     let wrong = ctx
         .window
-        .run_async(&format!("await new Promise(go => setTimeout(go, 500)); {script}"), &[])?;
-    ensure(wrong == "", format!("out of reach: {wrong}"))
+        .run_async(&format!("await new Promise(resolve => setTimeout(resolve, 500)); {script}"), &[])?;
+    ensure(wrong == "", format!("unreachable controls: {wrong}"))
 }
 
-/// The start page, and a scenario of each lab at a moment, in milliseconds.
+/// Scenario name and time in milliseconds, one per lab. The empty name is the start page.
 const TOUCHED: [(&str, u64); 11] = [
     ("", 0),
     ("rendezvous-joins", 1_200),
@@ -123,7 +123,7 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
     let window = &lab.0.window;
     if window.engine != Engine::Chromium {
-        lab.0.notes.push("only Chromium can be told to force its colours".to_owned());
+        lab.0.notes.push("skipped: only Chromium emulates forced colours".to_owned());
         return Ok(());
     }
     window.press(".lanes")?;
@@ -135,19 +135,19 @@ pub(super) fn supports_forced_colors(ctx: &mut TestContext<'_>) -> Result<(), St
     };
     force("active")?;
     let script = "if (!matchMedia('(forced-colors: active)').matches) return 'nothing is forced';
-        const look = (words) => {
-            const style = getComputedStyle(document.querySelector(words));
+        const appearance = (selector) => {
+            const style = getComputedStyle(document.querySelector(selector));
             return [style.backgroundColor, style.borderBottomWidth, style.outlineStyle].join();
         };
         const pairs = [['.switch [aria-pressed=true]', '.switch [aria-pressed=false]'],
             ['.log-key .cell.committed:not(.applied)', '.log-key .cell:not(.committed)']];
         const playhead = getComputedStyle(document.querySelector('.playhead'), '::before').backgroundColor;
-        const isLost = playhead === getComputedStyle(document.body).backgroundColor;
-        return [...pairs.filter(([one, other]) => look(one) === look(other)), ...(isLost ? ['the playhead'] : [])].join('; ');";
+        const isInvisible = playhead === getComputedStyle(document.body).backgroundColor;
+        return [...pairs.filter(([one, other]) => appearance(one) === appearance(other)), ...(isInvisible ? ['the playhead'] : [])].join('; ');";
     let alike = window.run_async(&format!("await {ANIMATIONS_SETTLED}; {script}"), &[]);
     force("")?;
     let alike = alike?;
-    ensure(alike == "", format!("not to be told apart: {alike}"))
+    ensure(alike == "", format!("indistinguishable states: {alike}"))
 }
 
 fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -156,29 +156,29 @@ fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let sizes = ctx.window.run(wide, &[])?;
     ensure(
         sizes[1].as_u64() <= sizes[0].as_u64(),
-        format!("the start page scrolls aside: {sizes}"),
+        format!("the start page scrolls horizontally: {sizes}"),
     )?;
     let lab = lab::open(ctx, RING)?;
     let sizes = lab.0.window.run(wide, &[])?;
-    ensure(sizes[1].as_u64() <= sizes[0].as_u64(), format!("the lab scrolls aside: {sizes}"))?;
+    ensure(sizes[1].as_u64() <= sizes[0].as_u64(), format!("the lab scrolls horizontally: {sizes}"))?;
     lab.0.window.click("#tab-results")?;
     lab.0.window.find("[data-role='verdicts'] li")?;
     lab.0.window.wait_until("document.querySelector('[data-role=verdicts] li').getBoundingClientRect().bottom < innerHeight")?;
     lab.0.window.click("[data-role='play']")?;
-    lab.until("time to pass", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.rewind()?;
     // Controls that do not fit the playback bar must work in their new position.
-    let choose = "const course = document.querySelector('[data-role=course]');
-        const box = course.getBoundingClientRect();
-        if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== course) return 'covered';
-        course.value = course.options[course.options.length - 1].value;
-        course.dispatchEvent(new Event('change', { bubbles: true }));
-        return course.value;";
+    let choose = "const select = document.querySelector('[data-role=course]');
+        const box = select.getBoundingClientRect();
+        if (document.elementFromPoint(box.x + box.width / 2, box.y + box.height / 2) !== select) return 'covered';
+        select.value = select.options[select.options.length - 1].value;
+        select.dispatchEvent(new Event('change', { bubbles: true }));
+        return select.value;";
     let chosen = lab.0.window.run(choose, &[])?;
-    ensure(chosen != "covered" && chosen != "", format!("the choice of a number is {chosen}"))?;
-    let beside = "const box = words => document.querySelector(words).getBoundingClientRect();
+    ensure(chosen != "covered" && chosen != "", format!("the metric selector is {chosen}"))?;
+    let beside = "const box = selector => document.querySelector(selector).getBoundingClientRect();
         return box('[data-role=course]').bottom <= box('.lane-course svg').top + 1";
-    ensure(lab.0.window.run(beside, &[])? == true, "the choice of a number lies over its curve")?;
+    ensure(lab.0.window.run(beside, &[])? == true, "the metric selector overlaps its chart")?;
     lab.0.window.click("#tab-log")?;
     lab.0.window.find("[data-role='section-log'] .fold-body")?;
     lab.0.window.click("[data-role='until-log']")?;
@@ -194,42 +194,42 @@ fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
     captions_cover_nothing(lab.0)
 }
 
-/// On a phone the words of a caption stand below the stage's nodes and their labels.
+/// On a phone, the caption must not cover any node or label.
 fn captions_cover_nothing(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let content = "n3 is off. A quarter of all keys cannot be read: there is no other copy. Wait.";
-    let lab = lab::open(ctx, &format!("{RING}at 0s say {content:?}\n"))?;
+    let lab = lab::open(ctx, &format!("{RING}at 0s caption {content:?}\n"))?;
     lab.0.window.find("[data-role='caption']")?;
-    let script = "const words = document.querySelector('[data-role=caption]').getBoundingClientRect();
+    let script = "const caption = document.querySelector('[data-role=caption]').getBoundingClientRect();
         const marks = [...document.querySelectorAll('.lab [data-node] :is(.node-disk, .node-figure)')];
         if (!marks.length) return ['no marks'];
-        if (words.left < 0 || words.right > innerWidth) return ['the caption is cut off'];
-        const [steps, sights] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
-        if (steps.right > sights.left) return ['the steps, which reach under the switch'];
+        if (caption.left < 0 || caption.right > innerWidth) return ['the caption is cut off'];
+        const [steps, viewSwitch] = ['.steps', '.switch'].map(it => document.querySelector(it).getBoundingClientRect());
+        if (steps.right > viewSwitch.left) return ['the step controls overlap the view switch'];
         return marks.map(it => [it.closest('[data-node]').dataset.node, it.getBoundingClientRect()])
-            .filter(([, box]) => box.bottom > words.top && box.right > words.left && box.left < words.right)
+            .filter(([, box]) => box.bottom > caption.top && box.right > caption.left && box.left < caption.right)
             .map(([name]) => name);";
     let covered = lab.0.window.run(script, &[])?;
     ensure(covered == serde_json::json!([]), format!("the caption covers {covered}"))
 }
 
-pub(super) fn start_page_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn start_page_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     ctx.window.find("[data-scenario]")?;
     audit(ctx)?;
     // Negative control: axe-core must flag an image without alt text.
     ctx.window.run("document.querySelector('main').append(new Image())", &[])?;
     let refused = !ctx.notes.is_empty() || audit(ctx).is_err();
-    ensure(refused, "axe-core does not mind a picture without words")
+    ensure(refused, "axe-core did not flag an image without alt text")
 }
 
-pub(super) fn lab_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn lab_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     lab.expand_section("book")?;
     let LabPage(ctx) = lab;
     audit_both_themes(ctx)
 }
 
-pub(super) fn history_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn history_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::history::STALE)?;
     lab.0.window.click("[data-role='show-history']")?;
     lab.0.window.find("[data-role='history-all']")?;
@@ -240,7 +240,7 @@ pub(super) fn history_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> 
     audit_both_themes(ctx)
 }
 
-pub(super) fn placement_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn placement_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::placement::PLACEMENT_SCENARIO)?;
     for name in ["where", "keys", "ids", "compare"] {
         lab.expand_section(name)?;
@@ -255,10 +255,10 @@ pub(super) fn placement_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String
     audit_both_themes(ctx)
 }
 
-pub(super) fn raft_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn raft_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, super::raft::RAFT_SCENARIO)?;
     lab.0.window.press(".lanes")?;
-    lab.until("a later moment", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.0.window.press("[data-role='replica'][data-node='n2'] .node-disk")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
     let LabPage(ctx) = lab;
@@ -299,7 +299,7 @@ pub(super) fn audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     )
 }
 
-pub(super) fn key_advisor_is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn key_advisor_passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("#choose-key")?;
     ctx.window.click("[data-role='choose-example']")?;
     ctx.window.find("[data-role='choose-answer'] tbody tr")?;

@@ -3,23 +3,23 @@
 use super::lab;
 use super::{RING, TestContext, ensure};
 
-pub(super) fn crashes_by_click(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn node_actions_support_undo(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     lab.0.window.press(".lanes")?;
-    lab.until("a later moment", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     let before = lab.text()?;
     lab.select_node("n2")?;
     lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
     lab.until_text_has("crash n2")?;
-    ensure(lab.text()?.lines().count() > before.lines().count(), "the text has no more lines")?;
+    ensure(lab.text()?.lines().count() > before.lines().count(), "no statement was added")?;
     lab.until("n2 to be crashed", |lab| Ok(lab.node_state("n2")?.contains("crashed")))?;
-    lab.0.window.click("[data-role='node-panel'] [data-role='cut']")?;
+    lab.0.window.click("[data-role='node-panel'] [data-role='partition']")?;
     lab.0.window.click("[data-role='node-panel'] [data-role='heal']")?;
     lab.until_text_has("heal")?;
     lab.0.window.click("[data-role='undo']")?;
     lab.0.window.click("[data-role='undo']")?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until("the old text", |lab| Ok(lab.text()? == before))?;
+    lab.until("the original scenario", |lab| Ok(lab.text()? == before))?;
     lab.until("n2 to be up again", |lab| Ok(!lab.node_state("n2")?.contains("crashed")))?;
     lab.0.window.click("[data-role='redo']")?;
     lab.until_text_has("crash n2")
@@ -31,20 +31,20 @@ pub(super) fn shows_diagnostics(ctx: &mut TestContext<'_>) -> Result<(), String>
     lab.0.window.find("[data-role='problems'] li")?;
     lab.0.window.click("[data-role='did-you-mean']")?;
     lab.until_text_has("at 2s crash n2")?;
-    lab.until("no problem", |lab| {
+    lab.until("the diagnostics to clear", |lab| {
         Ok(lab.0.window.find_all("[data-role='problems'] li")?.is_empty())
     })?;
     // An oversized paste is rejected before layout.
     let before = lab.text()?;
     let paste = "const field = document.querySelector('.editor-field');
         const data = 'at 1s crash n1\\n'.repeat(1e5), inputType = 'insertFromPaste';
-        const wish = { data, inputType, bubbles: true, cancelable: true };
-        return field.dispatchEvent(new InputEvent('beforeinput', wish));";
-    ensure(lab.0.window.run(paste, &[])? == false, "a paste of 1500 kB is taken in")?;
+        const init = { data, inputType, bubbles: true, cancelable: true };
+        return field.dispatchEvent(new InputEvent('beforeinput', init));";
+    ensure(lab.0.window.run(paste, &[])? == false, "a 1.5 MB paste was accepted")?;
     let error = lab.0.window.find("[data-role='problems'] [role='alert']")?;
     let content = lab.0.window.text(&error)?;
-    ensure(content.contains("at most 256 kB"), format!("of a great paste it is said {content:?}"))?;
-    ensure(lab.text()? == before, "the text is another although nothing was taken in")
+    ensure(content.contains("limited to 256 kB"), format!("unexpected error for an oversized paste: {content:?}"))?;
+    ensure(lab.text()? == before, "a rejected paste changed the scenario")
 }
 
 pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -52,20 +52,20 @@ pub(super) fn searches_reference(ctx: &mut TestContext<'_>) -> Result<(), String
     let before = lab.text()?;
     lab.expand_section("book")?;
     lab.0.window.click("[data-role='book-find']")?;
-    lab.0.window.type_text("without a word")?;
-    lab.until("one word", |lab| Ok(lab.0.window.find_all(".book-line")?.len() == 1))?;
+    lab.0.window.type_text("names the current leader")?;
+    lab.until("one search result", |lab| Ok(lab.0.window.find_all(".book-line")?.len() == 1))?;
     lab.0.window.click(".book-line")?;
     lab.until_text_has("at 2s    crash n2")?;
     let seen = "return (({ scrollTop, clientHeight, scrollHeight }) =>
         scrollTop + clientHeight >= scrollHeight - 2)(document.querySelector('.editor-scroll'))";
-    lab.until("the new line in sight", |lab| Ok(lab.0.window.run(seen, &[])? == true))?;
+    lab.until("the new line to scroll into view", |lab| Ok(lab.0.window.run(seen, &[])? == true))?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until("the old text", |lab| Ok(lab.text()? == before))?;
+    lab.until("the original scenario", |lab| Ok(lab.text()? == before))?;
     lab.0.window.click("[data-role='book-find']")?;
-    lab.0.window.type_text(" that nobody knows")?;
-    lab.until("no word", |lab| {
+    lab.0.window.type_text(" nonexistent")?;
+    lab.until("no search results", |lab| {
         let output = lab.0.window.run("return document.querySelector('.book').innerText", &[])?;
-        Ok(output.as_str().is_some_and(|output| output.contains("No word of the language")))
+        Ok(output.as_str().is_some_and(|output| output.contains("No keywords match")))
     })
 }
 
@@ -89,7 +89,7 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
         lab.0.window.find(selector).map(drop).map_err(|error| format!("{text:?}: {error}"))?;
         let rest = KINDS.iter().enumerate().filter(|(other, _)| *other != at);
         for (_, (_, selector)) in rest {
-            lab.until("the old stage to go", |lab| {
+            lab.until("the previous stage to unmount", |lab| {
                 Ok(lab.0.window.find_all(selector)?.is_empty())
             })?;
         }
@@ -108,7 +108,7 @@ pub(super) fn switches_between_labs(ctx: &mut TestContext<'_>) -> Result<(), Str
     lab.0.window.find(".lab [data-role='replica']").map(drop)
 }
 
-pub(super) fn forks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn forks_and_compares_branches(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     lab.expand_section("branches")?;
     lab.0.window.click("[data-role='fork']")?;
@@ -119,7 +119,7 @@ pub(super) fn forks(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='beside'] [data-role='storage']")?;
     let difference = lab.0.window.find("[data-role='difference'] .events li")?;
     let content = lab.0.window.text(&difference)?;
-    ensure(!content.is_empty(), "the branches part, but the page does not say where")?;
+    ensure(!content.is_empty(), "the first difference between the branches is not shown")?;
     lab.0.window.click("[data-role='branch-open']")?;
     lab.until("the text of the branch", |lab| Ok(!lab.text()?.contains("crash n2")))
 }

@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 use super::{TestContext, ensure, lab};
 
 /// XSS payloads that set a global if executed.
-const IMAGE: &str = "<img src=x onerror=globalThis.hurt=1>";
-const SCRIPT: &str = "</p></text></title><script>globalThis.hurt=1</script>";
-/// A key in Hebrew and a title in Arabic, each with numbers beside it.
+const IMAGE: &str = "<img src=x onerror=globalThis.injected=1>";
+const SCRIPT: &str = "</p></text></title><script>globalThis.injected=1</script>";
+/// Right-to-left samples.
 const KEY: &str = "שלום";
 const WORDS: &str = "مرحبا 12 and 34";
 
@@ -21,15 +21,15 @@ fn text() -> String {
          at 1s    c1: put \"{IMAGE}\" \"{SCRIPT}\"\n\
          at 1500ms c1: put \"{KEY}\" 12\n\
          at 2s    c1: get \"{KEY}\"\n\
-         at 3s    say \"{SCRIPT}{IMAGE} {WORDS}\"\n\
+         at 3s    caption \"{SCRIPT}{IMAGE} {WORDS}\"\n\
          expect   linearizable\n"
     )
 }
 
 const FIND_INJECTIONS: &str = "const found = [...document.querySelectorAll(
         'img[src=x], [onerror], [onload], a[href^=\"javascript:\" i]')].map(it => it.outerHTML);
-    for (const script of document.scripts) if (script.textContent.includes('hurt')) found.push(script.outerHTML);
-    if (globalThis.hurt) found.push('a script has run');
+    for (const script of document.scripts) if (script.textContent.includes('injected')) found.push(script.outerHTML);
+    if (globalThis.injected) found.push('a script has run');
     return found;";
 
 /// Finds words rendered out of logical order, except within the user strings passed as arguments.
@@ -52,22 +52,22 @@ const FIND_MISORDERED_WORDS: &str = "const lines = new Map();
             if (box.width) lines.get(line).push({ word: word[0], box, node });
         }
     }
-    const own = (node) => arguments[0].some(text => text.includes(node.data.trim()) || node.data.includes(text));
-    const foreign = ({ word }) => word > '\\u0590';
-    const astray = [];
-    let seen = 0;
+    const isUserText = (node) => arguments[0].some(text => text.includes(node.data.trim()) || node.data.includes(text));
+    const isRtl = ({ word }) => word > '\\u0590';
+    const misordered = [];
+    let checkedPairs = 0;
     for (const words of lines.values()) for (let at = 1; at < words.length; at++) {
         const [before, after] = [words[at - 1], words[at]];
-        if (foreign(before) === foreign(after)) continue;
-        if (before.node === after.node && own(before.node)) continue;
+        if (isRtl(before) === isRtl(after)) continue;
+        if (before.node === after.node && isUserText(before.node)) continue;
         if (Math.abs(before.box.top - after.box.top) > 4) continue;
-        seen += 1;
+        checkedPairs += 1;
         if (after.box.left < before.box.right - 1)
-            astray.push(`${after.word} before ${before.word} in ${after.node.data}`);
+            misordered.push(`${after.word} before ${before.word} in ${after.node.data}`);
     }
-    return [seen, astray];";
+    return [checkedPairs, misordered];";
 
-pub(super) fn stays_text(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn escapes_user_text(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text = text();
     let lab = lab::open(ctx, &text)?;
     lab.expand_section("log")?;
@@ -75,14 +75,14 @@ pub(super) fn stays_text(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.until("the end", |lab| Ok(lab.time_micros()? == 4_000_000))?;
     let shown = "return [document.querySelector('h1').textContent, document.title,
         document.querySelector('[data-role=caption]')?.textContent ?? '']";
-    lab.until("the words as they are written", |lab| {
+    lab.until("the payloads to render as text", |lab| {
         let shown = lab.0.window.run(shown, &[])?;
         let has =
             |at: usize, content: &str| shown[at].as_str().is_some_and(|it| it.contains(content));
         Ok(has(0, IMAGE) && has(1, IMAGE) && has(2, SCRIPT) && has(2, IMAGE))
     })?;
     ensure_no_injection(&lab)?;
-    // The inspector and the story of a key.
+    // Open an event in the inspector.
     lab.0
         .window
         .run("document.querySelector('#panel-log .event button, .event button')?.click()", &[])?;
@@ -93,17 +93,17 @@ pub(super) fn stays_text(ctx: &mut TestContext<'_>) -> Result<(), String> {
         format!("{SCRIPT}{IMAGE} {WORDS}")
     ]);
     let found = lab.0.window.run(FIND_MISORDERED_WORDS, &[user_strings])?;
-    ensure(found[0].as_u64() > Some(3), format!("no words from right to left are seen: {found}"))?;
+    ensure(found[0].as_u64() > Some(3), format!("too few right-to-left words were rendered: {found}"))?;
     ensure(found[1] == json!([]), format!("words are out of order: {}", found[1]))?;
     // A bidi override is rejected and must not affect the diagnostic.
-    lab.set_text("ring 3 nodes\nat 1s say \"a\u{202e}b\"\n")?;
+    lab.set_text("ring 3 nodes\nat 1s caption \"a\u{202e}b\"\n")?;
     let reads = "const words = document.querySelector('.bad .editor-said')?.firstChild;
         if (!words) return false;
         const left = (at) => { const range = new Range(); range.setStart(words, at); range.setEnd(words, at + 1); return range.getBoundingClientRect().left; };
         return left(0) < left(1)";
-    lab.until("a warning from left to right", |lab| Ok(lab.0.window.run(reads, &[])? == true))?;
-    // An address may hold anything, too.
-    for state in ["#javascript:globalThis.hurt=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")] {
+    lab.until("a left-to-right diagnostic", |lab| Ok(lab.0.window.run(reads, &[])? == true))?;
+    // The URL fragment is untrusted too.
+    for state in ["#javascript:globalThis.injected=1", &format!("#{IMAGE}&sel={IMAGE}&at={SCRIPT}")] {
         lab.0.open(state)?;
         lab.0.window.find("h1")?;
         ensure_no_injection(&lab)?;
@@ -115,6 +115,6 @@ fn ensure_no_injection(lab: &lab::LabPage<'_, '_>) -> Result<(), String> {
     let injections = lab.0.window.run(FIND_INJECTIONS, &[])?;
     ensure(
         injections == Value::Array(Vec::new()),
-        format!("of the text this came to life: {injections}"),
+        format!("injected markup: {injections}"),
     )
 }

@@ -4,14 +4,14 @@ use super::lab::LabPage;
 use super::{TestContext, ensure};
 use crate::scenario::traced::{self, TracedScenario};
 
-pub(super) fn hero_works(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn hero_controls_work(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let nodes = "return document.querySelectorAll('.hero [data-role=storage]').length";
     let count = |ctx: &TestContext<'_>| Ok::<_, String>(ctx.window.run(nodes, &[])?.as_u64());
     ctx.window.find(".hero [data-role='storage']")?;
     let before = count(ctx)?;
     ctx.window.click("[data-role='hero-add']")?;
-    ctx.window.wait("one node more", || Ok((count(ctx)? > before).then_some(())))?;
+    ctx.window.wait("the added node", || Ok((count(ctx)? > before).then_some(())))?;
     ctx.window.click("[data-role='hero-crash']")?;
     ctx.window.find(".hero [data-role='storage'][data-state='crashed']")?;
     ctx.window.click("[data-role='hero-open']")?;
@@ -20,7 +20,7 @@ pub(super) fn hero_works(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.until_text_has("crash")
 }
 
-pub(super) fn card_opens(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn card_opens_its_scenario(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     ctx.window.find(".card")?;
     ctx.window.run("document.querySelector('.card').scrollIntoView({ block: 'center' })", &[])?;
@@ -36,13 +36,13 @@ pub(super) fn card_opens(ctx: &mut TestContext<'_>) -> Result<(), String> {
 }
 
 pub(super) fn cards_work_without_previews(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open_with_fault("gone", "json", "")?;
+    ctx.open_with_fault("missing", "json", "")?;
     ctx.window.find(".previews-failed")?;
     ctx.window.click(".card-link")?;
     LabPage(ctx).await_open()
 }
 
-pub(super) fn navigates_by_theme(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn navigates_by_topic(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let go = "const theme = [...document.querySelectorAll('[data-role=themes] button')]
             .find(it => it.textContent.startsWith(arguments[0]));
@@ -60,16 +60,16 @@ pub(super) fn navigates_by_theme(ctx: &mut TestContext<'_>) -> Result<(), String
     let raft = ctx.window.run(go, &["Raft".into()])?;
     ensure(
         raft == serde_json::json!(["Raft", true, "raft-election"]),
-        format!("it leads to {raft}"),
+        format!("unexpected jump target: {raft}"),
     )?;
-    ctx.window.run(go, &["What clients saw".into()])?;
+    ctx.window.run(go, &["Client histories".into()])?;
     ctx.window.click("[data-role='own-history']")?;
     let lab = LabPage(ctx);
     lab.await_open()?;
     lab.0.window.find("[data-role='history-intake'][open]")?;
     let others =
         lab.0.window.find_all("[data-role='history-verdict'], [data-role='history-empty']")?;
-    ensure(others.is_empty(), "another history stands before the form")?;
+    ensure(others.is_empty(), "a history is shown above the import form")?;
     lab.0.window.click("[data-role='history-intake'] summary")?;
     lab.0.window.find("[data-role='history-verdict']")?;
     // The active view is stored in the URL.
@@ -82,8 +82,8 @@ pub(super) fn navigates_by_theme(ctx: &mut TestContext<'_>) -> Result<(), String
     lab.0.window.find("[data-role='history-intake']").map(drop)
 }
 
-/// The trace of every scenario of the gallery has the same hash here as natively.
-pub(super) fn hashes_are_native(ctx: &mut TestContext<'_>) -> Result<(), String> {
+/// Every gallery scenario has the same trace hash in wasm as natively.
+pub(super) fn trace_hashes_match_native(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let mut different = Vec::new();
     for TracedScenario { name, text, hash } in traced::gallery()? {

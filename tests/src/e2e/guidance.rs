@@ -26,7 +26,7 @@ pub(super) fn searches_gallery_and_follows_path(ctx: &mut TestContext<'_>) -> Re
     lab.0.window.click("[data-role='next-step']")?;
     lab.0
         .window
-        .wait_until("document.querySelector('.header h1').textContent == 'The leader falls'")?;
+        .wait_until("document.querySelector('.header h1').textContent == 'The leader crashes'")?;
     lab.0.window.back()?;
     lab.0
         .window
@@ -42,14 +42,14 @@ const DROP: &str = "
     document.querySelector('.choose')
         .dispatchEvent(new DragEvent('drop', { dataTransfer: data, bubbles: true, cancelable: true }));";
 
-pub(super) fn chooses_a_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn recommends_shard_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("#choose-key")?;
     ctx.window.click("[data-role='choose-example']")?;
     let answer = "[data-role='choose-answer'] h2";
     ctx.window
-        .wait("the answer", || Ok((text_of(ctx, answer)? == "Shard by shop_id.").then_some(())))?;
+        .wait("the result", || Ok((text_of(ctx, answer)? == "Shard by shop_id.").then_some(())))?;
     ctx.window.run(DROP, &[])?;
-    ctx.window.wait("a line for each column", || {
+    ctx.window.wait("the uploaded table", || {
         let output = text_of(ctx, "[data-role='choose-answer'] caption")?;
         Ok(output.contains("All 4,000 rows of orders.csv").then_some(()))
     })?;
@@ -57,7 +57,7 @@ pub(super) fn chooses_a_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.window.click("[data-role='choose-answer'] tbody a")?;
     ctx.window.wait("the keys of the table", || {
         let script = "return document.querySelector('.lab') && !document.querySelector('[data-role=missing-file]')
-            && document.querySelector('.notice')?.textContent.includes('4,000 keys of orders.csv')";
+            && document.querySelector('.notice')?.textContent.includes('4,000 keys from orders.csv')";
         Ok((ctx.window.run(script, &[])? == true).then_some(()))
     })?;
     ctx.window.back()?;
@@ -73,29 +73,29 @@ pub(super) fn chooses_a_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
     };
     write("tenant 90%, order 10%")?;
     ctx.window
-        .wait("the tenant", || Ok((text_of(ctx, answer)? == "Shard by tenant.").then_some(())))?;
+        .wait("`tenant` to be recommended", || Ok((text_of(ctx, answer)? == "Shard by tenant.").then_some(())))?;
     write("tenant 10%, order 90%")?;
     ctx.window
-        .wait("the order", || Ok((text_of(ctx, answer)? == "Shard by order.").then_some(())))?;
-    ctx.window.click("[aria-label='Sort by Values']")?;
+        .wait("`order` to be recommended", || Ok((text_of(ctx, answer)? == "Shard by order.").then_some(())))?;
+    ctx.window.click("[aria-label='Sort by Distinct values']")?;
     ctx.window.wait_until("document.querySelector('[aria-sort=ascending]') && !document.querySelector('.chosen tbody tr').classList.contains('best')")?;
     ctx.window.click("[data-role='choose-pairs']")?;
     ctx.window.wait_until(
         "document.querySelector('.chosen tbody').textContent.includes('order + tenant')",
     )?;
     write("shop 10%")?;
-    ctx.window.wait("what is wrong", || {
-        Ok(text_of(ctx, ".choose [role='alert']")?.contains("no column “shop”").then_some(()))
+    ctx.window.wait("the error message", || {
+        Ok(text_of(ctx, ".choose [role='alert']")?.contains("unknown column `shop`").then_some(()))
     })?;
-    ensure(text_of(ctx, answer)? == "Shard by order.", "a mistake took the answer away")?;
+    ensure(text_of(ctx, answer)? == "Shard by order.", "invalid input cleared the recommendation")?;
     // With only a schema, the advisor must say that its inputs are synthetic.
     ctx.window.click(".choose-columns summary")?;
     ctx.window.click("textarea[data-role='choose-columns']")?;
     ctx.window
         .type_text("CREATE TABLE t (id int PRIMARY KEY, tenant text, price numeric(9, 2))")?;
     ctx.window.click("[data-role='choose-invent']")?;
-    ctx.window.wait("an answer for invented rows", || {
+    ctx.window.wait("a recommendation for synthetic rows", || {
         let output = text_of(ctx, answer)?;
-        Ok(output.starts_with("If the queries are as guessed: shard by").then_some(()))
+        Ok(output.starts_with("Assuming the guessed query mix: shard by").then_some(()))
     })
 }

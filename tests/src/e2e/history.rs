@@ -11,7 +11,7 @@ ring     3 nodes, 64 vnodes, 3 replicas
 at 1s    c1: put \"x\" 1
 at 1.2s  c3: put \"y\" 1
 at 1.5s  c2: get \"x\"
-at 2s    cut n1 c2 | others
+at 2s    partition n1 c2 | others
 at 4.5s  c1: put \"x\" 2
 at 5.5s  c2: get \"x\"
 expect   not linearizable
@@ -24,8 +24,8 @@ fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
 }
 
 fn wait_for_text(lab: &lab::LabPage<'_, '_>, role: &str, content: &str) -> Result<(), String> {
-    lab.until(&format!("{role} to say {content}"), |lab| Ok(text_of(lab, role)?.contains(content)))
-        .map_err(|error| format!("{error}; it says {:?}", text_of(lab, role)))
+    lab.until(&format!("{role} to contain {content}"), |lab| Ok(text_of(lab, role)?.contains(content)))
+        .map_err(|error| format!("{error}; found {:?}", text_of(lab, role)))
 }
 
 pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -37,15 +37,15 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
         Ok::<_, String>(lab.0.window.find_all("[data-role='operation']")?.len())
     };
     let few = count(&lab)?;
-    ensure(few == 3, format!("{few} operations prove a stale read, not three"))?;
+    ensure(few == 3, format!("expected a counterexample of 3 operations, found {few}"))?;
     ensure(lab.0.window.find_all(".operation.culprit")?.len() == 1, "nothing is marked")?;
-    ensure(!lab.0.window.find_all(".history-fault")?.is_empty(), "the cut is not on the axis")?;
+    ensure(!lab.0.window.find_all(".history-fault")?.is_empty(), "the partition is not marked on the time axis")?;
     lab.0.window.click("[data-role='history-all']")?;
-    lab.until("all four of the key", |lab| Ok(count(lab)? == 4))?;
+    lab.until("all four operations on the key", |lab| Ok(count(lab)? == 4))?;
     lab.0.window.run("document.querySelector('[data-role=operation]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
-    wait_for_text(&lab, "history-detail", "What the client believes")?;
-    wait_for_text(&lab, "history-detail", "2 in the order; the key then holds 1")?;
+    wait_for_text(&lab, "history-detail", "Response")?;
+    wait_for_text(&lab, "history-detail", "position 2; resulting value: 1")?;
     let choose = "const field = document.querySelector('[data-role=history-key]');
         field.value = 'y'; field.dispatchEvent(new Event('change', { bubbles: true }));";
     lab.0.window.run(choose, &[])?;
@@ -54,7 +54,7 @@ pub(super) fn shows_violation(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='stage'], .stages").map(drop)
 }
 
-/// Two transactions, as Elle reads them.
+/// Two transactions in Elle's list-append format.
 const TRANSACTIONS: &str = r#"[{"process": 0, "type": "invoke", "value": [["append", 1, 1]]},
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
@@ -62,7 +62,7 @@ const TRANSACTIONS: &str = r#"[{"process": 0, "type": "invoke", "value": [["appe
 
 const UPLOAD_FILE: &str = "const field = document.querySelector('[data-role=history-input]');
     const files = new DataTransfer();
-    files.items.add(new File([arguments[0]], 'brought.log'));
+    files.items.add(new File([arguments[0]], 'imported.log'));
     field.files = files.files;
     field.dispatchEvent(new Event('change', { bubbles: true }));";
 
@@ -94,7 +94,7 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     lab.0.window.run(UPLOAD_FILE, &[log(1_700).into()])?;
     wait_for_text(&lab, "history-verdict", "not linearizable")?;
     wait_for_text(&lab, "history-reason", "Line 3402: get 1 of client 4")?;
-    wait_for_text(&lab, "history-took", "in a worker in")?;
+    wait_for_text(&lab, "history-took", "parsed and checked in")?;
     let took = text_of(&lab, "history-took")?;
     lab.0.notes.push(format!("1701 operations from a file: {took}"));
     lab.0.window.run(
@@ -103,13 +103,13 @@ pub(super) fn checks_imported_history(ctx: &mut TestContext<'_>) -> Result<(), S
     )?;
     wait_for_text(&lab, "history-wrong", "Line 2")?;
     lab.0.window.run(UPLOAD_FILE, &["".into()])?;
-    wait_for_text(&lab, "history-wrong", "nothing in it")?;
+    wait_for_text(&lab, "history-wrong", "file is empty")?;
     lab.0.window.run(UPLOAD_FILE, &[TRANSACTIONS.into()])?;
     wait_for_text(&lab, "history-verdict", "✓ strict-serializable")?;
     let drawn = lab.0.window.find_all("[data-role='operation']")?.len();
     ensure(drawn == 2, format!("{drawn} of 2 transactions are drawn"))?;
     lab.0.window.click("[data-role='history-back']")?;
-    lab.until("the run again", |lab| {
+    lab.until("the imported history to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='history-file']")?.is_empty())
     })?;
     lab.0.window.run("document.querySelector('[data-role=history-intake]').open = true", &[])?;

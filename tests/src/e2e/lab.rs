@@ -8,13 +8,13 @@ impl LabPage<'_, '_> {
     pub(super) fn await_open(&self) -> Result<(), String> {
         self.0.window.find(".lab [data-role='clock']")?;
         // Panels mount in separate tasks, all queued before this one.
-        self.0.window.run_async("await new Promise(go => setTimeout(go))", &[]).map(drop)
+        self.0.window.run_async("await new Promise(resolve => setTimeout(resolve))", &[]).map(drop)
     }
 
     pub(super) fn time_micros(&self) -> Result<u64, String> {
         let script = "return document.querySelector('[data-role=clock]').dataset.at";
         let at = self.0.window.run(script, &[])?;
-        at.as_str().and_then(|at| at.parse().ok()).ok_or_else(|| format!("no moment: {at}"))
+        at.as_str().and_then(|at| at.parse().ok()).ok_or_else(|| format!("invalid clock value: {at}"))
     }
 
     /// The text in the editor.
@@ -30,7 +30,7 @@ impl LabPage<'_, '_> {
     }
 
     pub(super) fn pause(&self) -> Result<(), String> {
-        self.until("time to stand", |lab| {
+        self.until("playback to pause", |lab| {
             if !lab.is_playing()? {
                 return Ok(true);
             }
@@ -127,6 +127,6 @@ pub(super) fn open_with_params<'a, 'b>(
     let lab = LabPage(ctx);
     lab.await_open()?;
     lab.rewind()?;
-    ensure(lab.text()?.trim() == text.trim(), "the lab shows another text than the link has")?;
+    ensure(lab.text()?.trim() == text.trim(), "the editor does not show the linked scenario")?;
     Ok(lab)
 }

@@ -44,7 +44,7 @@ impl TestContext<'_> {
         self.window.wait_until(&expression).map_err(|error| {
             let output =
                 self.window.run(&format!("return {LOADER_STATUS}"), &[]).unwrap_or_default();
-            format!("{error}; it says {output}")
+            format!("{error}; found {output}")
         })
     }
 }
@@ -58,7 +58,7 @@ pub(super) fn shows_progress(ctx: &mut TestContext<'_>) -> Result<(), String> {
 }
 
 /// Detects intermittent hangs at startup.
-pub(super) fn starts_each_time(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn starts_repeatedly(ctx: &mut TestContext<'_>) -> Result<(), String> {
     for start in 1..=STARTS {
         ctx.open("").map_err(|error| format!("start {start} of {STARTS}: {error}"))?;
     }
@@ -70,11 +70,11 @@ pub(super) fn every_lab_plays(ctx: &mut TestContext<'_>) -> Result<(), String> {
         ctx.open(&format!("#gallery={name}"))?;
         let lab = LabPage(ctx);
         lab.await_open()?;
-        // Some play by themselves.
+        // Some scenarios autoplay.
         if !lab.is_playing()? {
             lab.0.window.click("[data-role='play']")?;
         }
-        lab.until("time to pass", |lab| Ok(lab.time_micros()? > 0))?;
+        lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     }
     Ok(())
 }
@@ -87,31 +87,31 @@ pub(super) fn reports_load_errors(ctx: &mut TestContext<'_>) -> Result<(), Strin
         "could not be loaded"
     };
     let cases = [
-        ("gone", "wasm", "could not be loaded"),
-        ("gone", "js", "could not be loaded"),
-        ("cut", "wasm", "incomplete or damaged"),
-        ("other", "js", "different builds"),
+        ("missing", "wasm", "could not be loaded"),
+        ("missing", "js", "could not be loaded"),
+        ("truncated", "wasm", "incomplete or damaged"),
+        ("wrong-build", "js", "different builds"),
         ("dropped", "wasm", dropped),
-        ("late", "js", "No data received"),
+        ("delayed", "js", "No data received"),
     ];
     let link = encode_link(RING);
     for (fault, files, content) in cases {
         ctx.open_with_fault(fault, files, &format!("#{link}"))?;
         ctx.wait_for_status(content).map_err(|error| format!("{fault} {files}: {error}"))?;
-        if fault == "late" {
-            // It was only slow.
+        if fault == "delayed" {
+            // A delayed download still completes.
             LabPage(ctx).await_open()?;
             continue;
         }
         ctx.window.find(".shell-load button")?;
         let recovered = "return document.querySelector('.shell-load textarea')?.value";
         let recovered = ctx.window.run(recovered, &[])?;
-        ensure(recovered == RING, format!("{fault} {files}: of the link there is {recovered}"))?;
+        ensure(recovered == RING, format!("{fault} {files}: wrong scenario recovered from the link: {recovered}"))?;
     }
     Ok(())
 }
 
-pub(super) fn starts_without_a_connection(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn works_offline_and_updates(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let supported = "return 'serviceWorker' in navigator";
     if ctx.window.run(supported, &[])? == false {
@@ -137,7 +137,7 @@ pub(super) fn starts_without_a_connection(ctx: &mut TestContext<'_>) -> Result<(
     ctx.window.run_async(fetch, &[renew.into()])?;
     let renewed = ctx.reopen("").and_then(|()| {
         let second = ctx.window.run(build, &[])?;
-        ensure(first != second, format!("the page is still of the build {first}"))?;
+        ensure(first != second, format!("the page still runs build {first}"))?;
         ctx.window.find(".hero [data-role=storage]").map(drop)
     });
     ctx.window.run_async(fetch, &[on.into()])?;
@@ -147,7 +147,7 @@ pub(super) fn starts_without_a_connection(ctx: &mut TestContext<'_>) -> Result<(
 pub(super) fn releases_memory(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = super::lab::open(ctx, RING)?;
     let window = &lab.0.window;
-    // As much as a run of a million events takes.
+    // Grow the heap by about 200 MB, as a run of a million events would.
     let grow = "(await wasmBindings.default()).memory.grow(3000); window.isOld = true;
         setTimeout(() => { location.hash = ''; }, 200)";
     window.run_async(grow, &[])?;
@@ -164,10 +164,10 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
         const script = document.createElement('script');
         script.textContent = 'window.ran = true';
         document.body.append(script);
-        await new Promise(go => setTimeout(go, 200));
+        await new Promise(resolve => setTimeout(resolve, 200));
         return [window.ran ?? false, refused.length]";
     let refused = ctx.window.run_async(refused, &[])?;
-    ensure(refused == serde_json::json!([false, 1]), format!("a strange script: {refused}"))?;
+    ensure(refused == serde_json::json!([false, 1]), format!("the inline script was not blocked: {refused}"))?;
     if ctx.window.engine != Engine::Chromium {
         return Ok(());
     }
@@ -185,7 +185,7 @@ pub(super) fn enforces_csp(ctx: &mut TestContext<'_>) -> Result<(), String> {
         let output = ctx.window.console();
         let output: Vec<_> =
             output.iter().filter(|line| line.contains("Content Security")).collect();
-        ensure(output.is_empty(), format!("the page breaks its own policy: {output:?}"))?;
+        ensure(output.is_empty(), format!("CSP violations: {output:?}"))?;
     }
     Ok(())
 }

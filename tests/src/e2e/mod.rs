@@ -32,135 +32,115 @@ use crate::webdriver::Window;
 /// A named test that drives the page as a user would.
 type Flow = (&'static str, fn(&mut TestContext<'_>) -> Result<(), String>);
 
+/// Builds a list of flows, each named `module::function`.
+macro_rules! flows {
+    ($($module:ident::$test:ident),* $(,)?) => {
+        &[$((concat!(stringify!($module), "::", stringify!($test)), $module::$test)),*]
+    };
+}
+
 /// This flow counts frames, so no other browser may run concurrently.
-const EXCLUSIVE_FLOW: &str = "who asks for less motion sees steps";
+const EXCLUSIVE_FLOW: &str = "robustness::respects_reduced_motion";
 
 /// Flows that `cargo xtask test` runs in Chromium.
-const MAIN_FLOWS: &[Flow] = &[
-    ("the page starts in a folder of a host", startup::starts),
-    ("the static start page matches the mounted one", startup::static_page_matches_the_mounted_one),
-    ("the start page runs and its buttons work", gallery::hero_works),
-    ("a card of the gallery opens in the lab and back", gallery::card_opens),
-    ("every lab opens and plays", loading::every_lab_plays),
-    ("a run goes to any moment by mouse and keys", playback::seeks),
-    ("a click crashes a node and undo takes it back", editing::crashes_by_click),
-    ("a broken script is told in its place and mended", editing::shows_diagnostics),
-    ("a shared run survives a reload", link::shares_and_survives_a_reload),
-    ("a leader falls by a click and another is elected", raft::elects),
-    ("SQL is asked over shards, by keys alone, and clean under axe-core", sql::runs_queries),
-    ("Shards are moved and machines drained by keys", transfers::moves),
-    ("many seeds are mapped, and what fails is made short", sweep::maps_and_shrinks),
-    ("a script on the page has the engine", robustness::exposes_script_api),
-    ("a fall of the engine leaves the text", robustness::panic_preserves_scenario),
-    (
-        "the page starts without a connection, and is renewed with one",
-        loading::starts_without_a_connection,
-    ),
-    ("the page obeys its own policy", loading::enforces_csp),
+const MAIN_FLOWS: &[Flow] = flows![
+    startup::starts_under_a_base_path,
+    startup::static_page_matches_the_mounted_one,
+    gallery::hero_controls_work,
+    gallery::card_opens_its_scenario,
+    loading::every_lab_plays,
+    playback::seeks_by_mouse_and_keyboard,
+    editing::node_actions_support_undo,
+    editing::shows_diagnostics,
+    link::shares_and_survives_a_reload,
+    raft::reelects_after_leader_crash,
+    sql::runs_queries,
+    transfers::moves_shards_and_drains_machines,
+    sweep::sweeps_seeds_and_shrinks_failures,
+    robustness::exposes_script_api,
+    robustness::panic_preserves_scenario,
+    loading::works_offline_and_updates,
+    loading::enforces_csp,
 ];
 
 /// Flows that `cargo xtask test --full` adds.
-const OTHER_FLOWS: &[Flow] = &[
-    ("the page starts each time", loading::starts_each_time),
-    ("an engine that does not come is told in words", startup::reports_missing_wasm),
-    ("the start page runs without the labs file", startup::start_page_runs_without_the_labs_file),
-    ("links of the static start page work while loading", startup::links_work_while_loading),
-    ("gallery cards work without previews", gallery::cards_work_without_previews),
-    ("themes of the gallery are gone to, and the judge is found", gallery::navigates_by_theme),
-    ("the gallery is searched, and a path leads on", guidance::searches_gallery_and_follows_path),
-    ("a table of one's own gets its shard key", guidance::chooses_a_key),
-    ("every scenario has the same trace here as natively", gallery::hashes_are_native),
-    ("a link opens at its moment", link::opens_at_linked_time),
-    ("a run plays and pauses", playback::plays_and_pauses),
-    ("a run steps by events and messages", playback::steps),
-    ("a run goes on until something happens", playback::runs_until),
-    ("a verdict is asked why and leads to what made it so", playback::explains_verdicts),
-    ("a run is taken along as text and picture", export::exports),
-    ("a word of the language is looked up and written", editing::searches_reference),
-    ("a text turns from one kind of cluster into any other", editing::switches_between_labs),
-    ("a what-if is kept and compared", editing::forks),
-    ("a damaged link is told in words", link::reports_damaged_link),
-    ("an embedded run shows only its stage", link::embeds),
-    ("markup, script and words from right to left stay text", escaping::stays_text),
-    ("a node is dragged onto the ring and off it", placement::drags),
-    ("two fingers look closer at a ring and one drags a node off", placement::supports_touch),
-    ("a long change is waited for no longer than it takes", placement::rewind_cancels_pending_seek),
-    ("strategies are compared, sorted and taken along", placement::compares),
-    ("a key is followed to its node", placement::follows_a_key),
-    ("a file of keys is read and stays in the browser", placement::reads_a_file),
-    (
-        "another column of a file can be chosen, and what varies has its keys",
-        placement::takes_another_column,
-    ),
-    ("the card of ids is whole on a phone", placement::id_card_is_whole),
-    ("keys on paper are changed by keys alone", placement::works_by_keys),
-    ("an id is read bit by bit", placement::reads_an_id),
-    ("what clients saw is drawn with its violation", history::shows_violation),
-    ("what clients saw elsewhere is judged beside the page", history::checks_imported_history),
-    ("a store's logs and its story are walked by keys alone", raft::works_by_keys),
-    ("a store is asked, grows, and is taken over", raft::sends_requests),
-    ("two ways to read stand in a table, the better one marked", raft::ranks),
-    ("a story is walked to its end, and told aloud", raft::announces_events),
-    ("a store is taken along as a picture with its logs", export::exports_logs),
-    ("the results answer in words and charts, by keys, too", results::shows_summary_and_charts),
-    (
-        "the best is marked once other seeds show that it is no luck",
-        results::marks_best_after_more_seeds,
-    ),
-    ("a kept branch is laid over the charts", results::overlays_branch),
-    (
-        "another seed is laid over the charts, which are clean under axe-core",
-        results::overlays_seed,
-    ),
-    ("verdicts wait for the end of a story, and a notice moves nothing", results::defers_verdicts),
-    ("a read names its version, and all orders and levels are run by keys", transactions::explains),
-    ("databases and storage engines fit a phone", transactions::fit_a_phone),
-    ("what varies has a curve and a law", results::plots_parameter_sweep),
-    (
-        "SQL is completed, run again under another key and a forced plan, and compared",
-        sql::compares,
-    ),
-    ("an answer of a million rows scrolls to its end, and a pasted schema is read", sql::scrolls),
-    ("a long statement shows its progress, and is cancelled", sql::cancels_long_statement),
-    (
-        "a link with a long statement waits before it, and a worker runs the text",
-        sql::defers_long_statement_in_link,
-    ),
-    (
-        "Shards without a coordinator are in doubt, and clean under axe-core",
-        transfers::shows_in_doubt_participants,
-    ),
-    ("A node is killed at a message", transfers::crashes_node_at_message),
-    ("A scatter raises an alert, and the gauges are clean under axe-core", transfers::alerts),
-    ("trouble is chosen and taken back", sweep::selects_nemesis),
-    ("everything works by keys alone", accessibility::works_by_keys_alone),
-    ("a rush is painted, and a pause brings its marks back", playback::uses_canvas_under_load),
-    ("the lab works at a zoom of 400 %", accessibility::works_zoomed),
-    ("the page fits a narrow screen", accessibility::fits_a_narrow_screen),
-    ("no text lies over another in any scenario", overlap::no_text_covers_another),
-    (
-        "no control is too small for a finger on a phone",
-        accessibility::touch_targets_are_large_enough,
-    ),
-    ("forced colours leave states apart", accessibility::supports_forced_colors),
-    ("a run is printed on one sheet", robustness::prints),
-    (EXCLUSIVE_FLOW, robustness::respects_reduced_motion),
-    ("the start page is clean under axe-core", accessibility::start_page_is_clean),
-    ("the choice of a key is clean under axe-core", accessibility::key_advisor_is_clean),
-    ("the lab is clean under axe-core", accessibility::lab_is_clean),
-    ("keys on paper are clean under axe-core", accessibility::placement_is_clean),
-    ("what clients saw is clean under axe-core", accessibility::history_is_clean),
-    ("a replicated store is clean under axe-core", accessibility::raft_is_clean),
-    ("many seeds are clean under axe-core", sweep::is_clean),
-    ("a stalled download shows its progress and resumes", loading::shows_progress),
-    (
-        "what is wrong with the engine is told, and a link gives its text",
-        loading::reports_load_errors,
-    ),
-    ("memory comes back when a large run is left", loading::releases_memory),
+const OTHER_FLOWS: &[Flow] = flows![
+    loading::starts_repeatedly,
+    startup::reports_missing_wasm,
+    startup::start_page_runs_without_the_labs_file,
+    startup::links_work_while_loading,
+    gallery::cards_work_without_previews,
+    gallery::navigates_by_topic,
+    guidance::searches_gallery_and_follows_path,
+    guidance::recommends_shard_key,
+    gallery::trace_hashes_match_native,
+    link::opens_at_linked_time,
+    playback::plays_and_pauses,
+    playback::steps_by_event_and_message,
+    playback::runs_until_matching_event,
+    playback::explains_verdicts,
+    export::exports_scenario_and_images,
+    editing::searches_reference,
+    editing::switches_between_labs,
+    editing::forks_and_compares_branches,
+    link::reports_damaged_link,
+    link::embedded_view_hides_header_and_editor,
+    escaping::escapes_user_text,
+    placement::dragging_adds_and_removes_nodes,
+    placement::supports_touch,
+    placement::rewind_cancels_pending_seek,
+    placement::compares_strategies,
+    placement::looks_up_key_owner,
+    placement::imports_and_caches_key_file,
+    placement::switches_key_column,
+    placement::id_card_is_not_clipped,
+    placement::supports_keyboard,
+    placement::decodes_id,
+    history::shows_violation,
+    history::checks_imported_history,
+    raft::supports_keyboard,
+    raft::sends_requests,
+    raft::ranks_clusters_by_metric,
+    raft::announces_events,
+    export::exports_logs,
+    results::shows_summary_and_charts,
+    results::marks_best_after_more_seeds,
+    results::overlays_branch,
+    results::overlays_seed,
+    results::defers_verdicts,
+    transactions::explains_reads_and_anomalies,
+    transactions::fits_a_narrow_screen,
+    results::plots_parameter_sweep,
+    sql::compares_shard_keys_and_plans,
+    sql::scrolls_large_result_and_imports_schema,
+    sql::cancels_long_statement,
+    sql::defers_long_statement_in_link,
+    transfers::shows_in_doubt_participants,
+    transfers::crashes_node_at_message,
+    transfers::shows_scatter_alert_and_heat_map,
+    sweep::selects_nemesis,
+    accessibility::supports_keyboard,
+    playback::uses_canvas_under_load,
+    accessibility::works_zoomed,
+    accessibility::fits_a_narrow_screen,
+    overlap::text_does_not_overlap,
+    accessibility::touch_targets_are_large_enough,
+    accessibility::supports_forced_colors,
+    robustness::prints_on_one_page,
+    robustness::respects_reduced_motion,
+    accessibility::start_page_passes_axe_audit,
+    accessibility::key_advisor_passes_axe_audit,
+    accessibility::lab_passes_axe_audit,
+    accessibility::placement_passes_axe_audit,
+    accessibility::history_passes_axe_audit,
+    accessibility::raft_passes_axe_audit,
+    sweep::passes_axe_audit,
+    loading::shows_progress,
+    loading::reports_load_errors,
+    loading::releases_memory,
 ];
 
-/// A small run that ends after five seconds and has something to show.
+/// The default test scenario: a small ring under traffic for five seconds.
 const RING: &str = "\
 title    Four nodes
 summary  A small ring under traffic.
@@ -175,23 +155,23 @@ expect   lost = 0
 /// A promise that resolves when finite animations end. Firefox never advances off-screen
 /// animations, so those are finished explicitly.
 const ANIMATIONS_SETTLED: &str = "(async () => {
-    await new Promise(go => setTimeout(go, 60));
-    const passing = it => it.playState === 'running' && it.effect?.getComputedTiming().endTime < Infinity;
-    const moving = document.getAnimations().filter(passing);
-    const seen = it => it.effect.target?.checkVisibility({ contentVisibilityAuto: true }) ?? true;
-    await Promise.all(moving.map(it => seen(it) ? it.finished.catch(() => {}) : it.finish()));
+    await new Promise(resolve => setTimeout(resolve, 60));
+    const isFiniteAndRunning = it => it.playState === 'running' && it.effect?.getComputedTiming().endTime < Infinity;
+    const moving = document.getAnimations().filter(isFiniteAndRunning);
+    const isVisible = it => it.effect.target?.checkVisibility({ contentVisibilityAuto: true }) ?? true;
+    await Promise.all(moving.map(it => isVisible(it) ? it.finished.catch(() => {}) : it.finish()));
 })()";
 
 /// Clears storage, service workers and page caches. Has a timeout because WebKit sometimes hangs.
-const CLEAR_STORAGE: &str = "const forget = async () => {
+const CLEAR_STORAGE: &str = "const clear = async () => {
         localStorage.clear();
         sessionStorage.clear();
-        const helpers = await navigator.serviceWorker?.getRegistrations() ?? [];
-        await Promise.all(helpers.map(it => it.unregister()));
-        const kept = (await globalThis.caches?.keys() ?? []).filter(it => it.startsWith('shardlab-page-'));
-        await Promise.all(kept.map(it => caches.delete(it)));
+        const registrations = await navigator.serviceWorker?.getRegistrations() ?? [];
+        await Promise.all(registrations.map(it => it.unregister()));
+        const cacheNames = (await globalThis.caches?.keys() ?? []).filter(it => it.startsWith('shardlab-page-'));
+        await Promise.all(cacheNames.map(it => caches.delete(it)));
     };
-    await Promise.race([forget(), new Promise(go => setTimeout(go, 20000))]);";
+    await Promise.race([clear(), new Promise(resolve => setTimeout(resolve, 20000))]);";
 
 /// State of one end-to-end test.
 pub struct TestContext<'a> {
@@ -210,7 +190,7 @@ impl<'a> TestContext<'a> {
         Self { window, address, notes: Vec::new(), page_started: false }
     }
 
-    /// Opens the page with cleared storage. `state` is appended to the base URL.
+    /// Opens the page with cleared storage. `url_suffix` is appended to the base URL.
     pub fn open(&mut self, state: &str) -> Result<(), String> {
         self.reset()?;
         self.reopen(state)

@@ -47,7 +47,7 @@ const CROSS_BROWSER_SAMPLES: [&str; 5] =
     ["bad-weather", "logical-shards", "raft-bug-ack-unsynced", "reads-follower", "sql-wrong-key"];
 
 /// Set `ALL_WIDTHS` to check every scenario at every width.
-pub(super) fn no_text_covers_another(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn text_does_not_overlap(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let all = std::env::var_os("ALL_WIDTHS").is_some();
     let width_count = if all { WIDTHS.len() } else { WIDTHS_PER_SCENARIO };
     let samples: &[&str] = match ctx.window.engine {
@@ -59,14 +59,14 @@ pub(super) fn no_text_covers_another(ctx: &mut TestContext<'_>) -> Result<(), St
     let mut files = paths::files(&paths::root().join("static/scenarios"));
     let name = |file: &Path| file.file_stem().unwrap_or_default().to_string_lossy().into_owned();
     files.retain(|file| all || samples.contains(&&*name(file)));
-    ensure(all || files.len() == samples.len(), "a sample is no scenario any more")?;
+    ensure(all || files.len() == samples.len(), "a sampled scenario no longer exists")?;
     for (at, file) in files.iter().enumerate() {
         let name = name(file);
         let end = parse(LABS, &paths::read(file)?).0.end.unwrap_or(Time(10_000_000));
         let widths: Vec<u32> = WIDTHS
             .into_iter()
             .cycle()
-            .skip(at * WIDTHS_PER_SCENARIO % 7)
+            .skip(at * WIDTHS_PER_SCENARIO % WIDTHS.len())
             .take(width_count)
             .collect();
         let args = [json!(ctx.address), json!(name), json!(end.0 / 2), json!(widths)];
@@ -76,6 +76,6 @@ pub(super) fn no_text_covers_another(ctx: &mut TestContext<'_>) -> Result<(), St
     }
     ensure(
         found.is_empty(),
-        format!("{} texts lie over others:\n{}", found.len(), found.join("\n")),
+        format!("{} overlapping text pairs:\n{}", found.len(), found.join("\n")),
     )
 }

@@ -4,7 +4,7 @@ use super::lab;
 use super::{TestContext, ensure};
 
 pub(super) const PLACEMENT_SCENARIO: &str = "\
-title    On paper
+title    Four strategies
 seed     7
 place    a: ring, 4 nodes, 20 vnodes
 place    b: slots, 4 nodes
@@ -20,9 +20,9 @@ place    a: jump, 4 nodes
 load     file \"users.csv\" column \"user id\"
 ";
 
-/// Keys that are placed again and again, which takes seconds.
+/// Rebalances repeatedly, which takes seconds to compute.
 const LONG: &str = "\
-title    A long way
+title    Slow rebalancing
 seed     7
 end      9s
 place    a: rendezvous, 300 nodes
@@ -36,16 +36,16 @@ const DRAG: &str = "
     const element = document.querySelector(from);
     const start = middle(element.getBoundingClientRect());
     const end = to ? middle(document.querySelector(to).getBoundingClientRect()) : [x, y];
-    const say = (kind, at) => element.dispatchEvent(new PointerEvent(kind, {
+    const dispatch = (kind, at) => element.dispatchEvent(new PointerEvent(kind, {
         bubbles: true, pointerId: 1, button: 0, clientX: at[0], clientY: at[1] }));
     element.setPointerCapture = () => {};
-    say('pointerdown', start); say('pointermove', end); say('pointerup', end);";
+    dispatch('pointerdown', start); dispatch('pointermove', end); dispatch('pointerup', end);";
 
-pub(super) fn drags(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn dragging_adds_and_removes_nodes(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.0.window.find("[data-role='survey-node'][data-node='a.n4']")?;
     let drawn = lab.0.window.find_all("[data-role='survey']")?.len();
-    ensure(drawn == 4, format!("{drawn} of 4 surveys are drawn"))?;
+    ensure(drawn == 4, format!("expected 4 placement diagrams, found {drawn}"))?;
     let ring = "[data-cluster='0'] [data-role='survey-ground']";
     lab.0.window.run(DRAG, &["[data-role='add-node']".into(), ring.into()])?;
     lab.until_text_has("join n5\n")?;
@@ -60,7 +60,7 @@ pub(super) fn drags(ctx: &mut TestContext<'_>) -> Result<(), String> {
     })
 }
 
-/// Where the middle of an element is, and its width.
+/// Returns an element's centre and width.
 const MIDDLE: &str = "const box = document.querySelector(arguments[0]).getBoundingClientRect();
     return [box.left + box.width / 2, box.top + box.height / 2, box.width];";
 
@@ -70,7 +70,7 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.find(ring)?;
     let place = |selector: &str| -> Result<[f64; 3], String> {
         let found = lab.0.window.run(MIDDLE, &[selector.into()])?;
-        let number = |at: usize| found[at].as_f64().ok_or_else(|| format!("no place: {found}"));
+        let number = |at: usize| found[at].as_f64().ok_or_else(|| format!("invalid bounds: {found}"));
         Ok([number(0)?, number(1)?, number(2)?])
     };
     let [x, y, width] = place(ring)?;
@@ -87,24 +87,24 @@ pub(super) fn supports_touch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let apart = [along((x, y - near), (x, y - far)), along((x, y + near), (x, y + far))];
     let tried = lab.0.window.touch(&apart);
     if tried.is_err() || lab.0.window.run("return touched", &[])? == 0 {
-        lab.0.notes.push("this engine's driver has no fingers".to_owned());
+        lab.0.notes.push("skipped: this driver does not support touch input".to_owned());
         return Ok(());
     }
     let zoom = |lab: &lab::LabPage<'_, '_>| -> Result<f64, String> {
         let script = "return parseFloat(document.querySelector('[data-role=zoom]').textContent)";
         Ok(lab.0.window.run(script, &[])?.as_f64().unwrap_or(1.0))
     };
-    lab.until("a closer look", |lab| Ok(zoom(lab)? >= 3.0))?;
+    lab.until("the ring to zoom in", |lab| Ok(zoom(lab)? >= 3.0))?;
     let together = [along((x - far, y), (x - near, y)), along((x + far, y), (x + near, y))];
     for _ in 0..3 {
         lab.0.window.touch(&together)?;
     }
-    lab.until("a look from afar", |lab| Ok(zoom(lab)? < 1.5))?;
+    lab.until("the ring to zoom out", |lab| Ok(zoom(lab)? < 1.5))?;
     let [node_x, node_y, _] = place("[data-role='survey-node'][data-node='a.n2'] .node-disk")?;
     lab.0.window.touch(&[along((node_x, node_y), (4.0, node_y))])?;
     lab.until_text_has("leave n2")?;
     let cancelled = lab.0.window.run("return cancelled", &[])?;
-    ensure(cancelled == 0, format!("the browser took {cancelled} fingers for its own"))
+    ensure(cancelled == 0, format!("the browser cancelled {cancelled} touch pointers"))
 }
 
 pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -116,44 +116,44 @@ pub(super) fn rewind_cancels_pending_seek(ctx: &mut TestContext<'_>) -> Result<(
     // Seeking to the end is slow; rewinding must not wait for it.
     lab.0.window.run("document.querySelector('[data-role=playhead]').focus()", &[])?;
     lab.0.window.key("End")?;
-    lab.until("word of the way", waits)?;
+    lab.until("the progress indicator", waits)?;
     lab.0.window.click("[data-role='to-start']")?;
-    lab.until("no word of a way that nobody goes", |lab| waits(lab).map(|waits| !waits))
+    lab.until("the progress indicator to disappear", |lab| waits(lab).map(|waits| !waits))
 }
 
-pub(super) fn compares(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn compares_strategies(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.0.window.click("[data-role='compare-start']")?;
-    lab.until("a row for each survey", |lab| {
+    lab.until("a row for each strategy", |lab| {
         Ok(lab.0.window.find_all(".compare-table tbody tr")?.len() == 4)
     })?;
     let filled = "return [...document.querySelectorAll('.compare-table td')].every((cell) => cell.textContent)";
     ensure(lab.0.window.run(filled, &[])? == true, "a cell is empty")?;
     let first = "document.querySelector('.compare-table tbody tr').dataset.survey";
     lab.0.window.run("document.querySelectorAll('[data-role=compare-sort]')[6].click()", &[])?;
-    lab.until("the least memory first", |lab| {
+    lab.until("the rows to sort by memory", |lab| {
         Ok(lab.0.window.run(&format!("return {first}"), &[])? == "d")
     })?;
-    let taken = "const taken = [];
+    let taken = "
         const create = URL.createObjectURL;
-        URL.createObjectURL = (blob) => { blob.text().then((text) => (window.taken = text)); return create.call(URL, blob); };
+        URL.createObjectURL = (blob) => { blob.text().then((text) => (window.exported = text)); return create.call(URL, blob); };
         document.querySelector('[data-role=compare-markdown]').click();";
     lab.0.window.run(taken, &[])?;
-    lab.0.window.wait_until("(window.taken || '').startsWith('| name | strategy |')")?;
+    lab.0.window.wait_until("(window.exported || '').startsWith('| name | strategy |')")?;
     lab.0.window.click("[data-role='compare-all']")?;
     lab.until_text_has("place    maglev: maglev")
 }
 
-pub(super) fn follows_a_key(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn looks_up_key_owner(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.expand_section("where")?;
     lab.0.window.click("[data-role='where-key']")?;
     lab.0.window.type_text("user:42")?;
-    lab.until("where it goes", |lab| {
+    lab.until("the key's owners", |lab| {
         Ok(lab.0.window.find_all("[data-role='where-one']")?.len() == 9)
     })?;
-    let same = "const told = document.querySelector(`[data-role=where-one][data-rule=a]`).dataset.owner;
-        return !!told && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === told";
+    let same = "const owner = document.querySelector(`[data-role=where-one][data-rule=a]`).dataset.owner;
+        return !!owner && document.querySelector('[data-cluster=\"0\"] [data-role=key-mark]')?.dataset.owner === owner";
     lab.until("the same owner on the stage", |lab| Ok(lab.0.window.run(same, &[])? == true))
 }
 
@@ -164,17 +164,17 @@ const UPLOAD_FILE: &str = "
     field.files = files.files;
     field.dispatchEvent(new Event('change', { bubbles: true }));";
 
-pub(super) fn reads_a_file(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn imports_and_caches_key_file(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, FILE)?;
     lab.0.window.run("caches.delete('shardlab-files')", &[])?;
     lab.0.window.find("[data-role='missing-file']")?;
     lab.0.window.run(UPLOAD_FILE, &["".into()])?;
-    lab.until("word of the empty file", |lab| notice_contains(lab, "is empty"))?;
+    lab.until("the empty-file notice", |lab| notice_contains(lab, "is empty"))?;
     lab.0
         .window
         .run(UPLOAD_FILE, &["id,user id\n1,ann\n2,\"bob, \"\"the\n2nd\"\"\"\n3,carol\n".into()])?;
-    lab.until("word of three keys", |lab| notice_contains(lab, "3 keys"))?;
-    lab.until("no file to miss", |lab| {
+    lab.until("the import notice", |lab| notice_contains(lab, "3 keys"))?;
+    lab.until("the missing-file prompt to close", |lab| {
         Ok(lab.0.window.find_all("[data-role='missing-file']")?.is_empty())
     })?;
     lab.0.window.reload()?;
@@ -184,13 +184,13 @@ pub(super) fn reads_a_file(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let seen =
         "return document.querySelector('[data-role=survey]')?.textContent.includes('3 keys')";
     if cached {
-        return lab.until("the kept file", |lab| Ok(lab.0.window.run(seen, &[])? == true));
+        return lab.until("the cached file", |lab| Ok(lab.0.window.run(seen, &[])? == true));
     }
-    lab.0.notes.push("this engine's session keeps no files".to_owned());
+    lab.0.notes.push("this driver loses Cache Storage on reload".to_owned());
     lab.0.window.find("[data-role='missing-file']").map(drop)
 }
 
-pub(super) fn takes_another_column(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn switches_key_column(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(
         ctx,
         "place jump, 4 nodes\nat 1s join n5\nvary nodes 2 3\n",
@@ -204,7 +204,7 @@ pub(super) fn takes_another_column(ctx: &mut TestContext<'_>) -> Result<(), Stri
         &UPLOAD_FILE.replace("missing-file", "keys"),
         &[format!("id,tenant\n{}", rows.concat()).into()],
     )?;
-    // All rows are of one tenant, so that the fullest of three nodes and the new one has four times the mean.
+    // All rows share one tenant, so with four nodes the peak-to-mean load is 4.
     for (place, column, balance) in [(2, "tenant", "4"), (1, "id", "1.")] {
         let button = format!("[data-role='columns'] button:nth-of-type({place})");
         window.find(&button)?;
@@ -219,7 +219,7 @@ pub(super) fn takes_another_column(ctx: &mut TestContext<'_>) -> Result<(), Stri
     window.find(".results [data-role='moves']").map(drop)
 }
 
-pub(super) fn id_card_is_whole(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn id_card_is_not_clipped(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let overflow =
         "const bottom = css => document.querySelector(css).getBoundingClientRect().bottom;
         return bottom('[data-sheet=ids]') - bottom('.sheets')";
@@ -236,8 +236,8 @@ pub(super) fn id_card_is_whole(ctx: &mut TestContext<'_>) -> Result<(), String> 
 }
 
 const HAS_CACHED_FILE: &str =
-    "const ask = async () => (await (await caches.open('shardlab-files')).keys()).length > 0;
-    return await Promise.race([ask(), new Promise(go => setTimeout(go, 10000, false))]);";
+    "const hasFile = async () => (await (await caches.open('shardlab-files')).keys()).length > 0;
+    return await Promise.race([hasFile(), new Promise(resolve => setTimeout(resolve, 10000, false))]);";
 
 fn notice_contains(lab: &lab::LabPage<'_, '_>, content: &str) -> Result<bool, String> {
     let script =
@@ -245,7 +245,7 @@ fn notice_contains(lab: &lab::LabPage<'_, '_>, content: &str) -> Result<bool, St
     Ok(lab.0.window.run(script, &[content.into()])? == true)
 }
 
-pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.0.window.run("document.querySelector('[data-role=add-node]').focus()", &[])?;
     lab.0.window.key("Enter")?;
@@ -263,9 +263,9 @@ pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let value_text = |lab: &lab::LabPage<'_, '_>| {
         lab.0.window.run(script, &[]).map(|content| content.to_string())
     };
-    lab.until("a key with its node and its copies", |lab| {
+    lab.until("a key's owner and replicas", |lab| {
         let content = value_text(lab)?;
-        Ok(content.contains(" round, on n") && content.contains("copies on n"))
+        Ok(content.contains(" of the ring, on n") && content.contains("replicas on n"))
     })?;
     let first = value_text(&lab)?;
     lab.0.window.key("ArrowRight")?;
@@ -276,11 +276,11 @@ pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.until_text_has("50 vnodes")
 }
 
-pub(super) fn reads_an_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn decodes_id(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, PLACEMENT_SCENARIO)?;
     lab.expand_section("ids")?;
     lab.0.window.click("[data-role='id']")?;
     lab.0.window.type_text("1541815603606036480")?;
     let named = "return document.querySelector('[data-role=id-reading]')?.textContent.includes('2022-06-28')";
-    lab.until("the moment in the id", |lab| Ok(lab.0.window.run(named, &[])? == true))
+    lab.until("the decoded timestamp", |lab| Ok(lab.0.window.run(named, &[])? == true))
 }

@@ -6,14 +6,14 @@ use super::{RING, TestContext, ensure};
 pub(super) fn plays_and_pauses(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     lab.0.window.click("[data-role='play']")?;
-    lab.until("time to pass", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.until("the clock to advance", |lab| Ok(lab.time_micros()? > 0))?;
     lab.pause()?;
     let paused_at = lab.time_micros()?;
     std::thread::sleep(std::time::Duration::from_millis(300));
-    ensure(lab.time_micros()? == paused_at, "time goes on although it is paused")
+    ensure(lab.time_micros()? == paused_at, "the clock advanced while paused")
 }
 
-pub(super) fn steps(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn steps_by_event_and_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     for _ in 0..5 {
         lab.0.window.click("[data-role='step-message']")?;
@@ -28,12 +28,12 @@ pub(super) fn steps(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.until("earlier events", |lab| Ok(lab.time_micros()? <= at))
 }
 
-pub(super) fn seeks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn seeks_by_mouse_and_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
-    // The middle of the lanes, with the mouse.
+    // Click the middle of the timeline.
     lab.0.window.press(".lanes")?;
     lab.until("the middle of the run", |lab| near(lab, 2_500_000))?;
-    // The playhead with keys, as somebody without a mouse would.
+    // Move the playhead with the keyboard.
     let focus = "document.querySelector('[data-role=playhead]').focus()";
     lab.0.window.run(focus, &[])?;
     lab.0.window.key("End")?;
@@ -44,14 +44,14 @@ pub(super) fn seeks(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.until("a tenth of the run", |lab| Ok(lab.time_micros()? == 500_000))
 }
 
-pub(super) fn runs_until(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn runs_until_matching_event(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let crash = format!("{RING}at 400ms crash n3\n");
     let lab = lab::open(ctx, &crash)?;
     lab.rewind()?;
     let script = "const field = document.querySelector('[data-role=until]');
         field.value = 'crash';
         field.dispatchEvent(new Event('input', { bubbles: true }));
-        await new Promise(go => setTimeout(go, 100));
+        await new Promise(resolve => setTimeout(resolve, 100));
         field.form.requestSubmit();";
     lab.0.window.run_async(script, &[])?;
     lab.until("the crash", |lab| Ok(lab.time_micros()? == 400_000 && !lab.is_playing()?))?;
@@ -61,7 +61,7 @@ pub(super) fn runs_until(ctx: &mut TestContext<'_>) -> Result<(), String> {
         speed.dispatchEvent(new Event('input', { bubbles: true }));";
     lab.0.window.run(speed, &[])?;
     lab.0.window.run_async(&script.replace("crash", "zzz"), &[])?;
-    lab.until("the end to be told of", |lab| lab.notice_contains("No later event says “zzz”"))?;
+    lab.until("the no-match notice", |lab| lab.notice_contains("No later event matches “zzz”"))?;
     ensure(lab.time_micros()? == 5_000_000, "the run did not go to its end")
 }
 
@@ -72,7 +72,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     // event.
     lab.0.window.find("[data-role='reveal']")?;
     let early = lab.0.window.find_all("[data-verdict='good'], [data-mark='verdict']")?;
-    ensure(early.is_empty(), "a verdict is told before it is decided")?;
+    ensure(early.is_empty(), "a verdict was shown before it was decided")?;
     lab.0.window.click("[data-role='reveal']")?;
     lab.until("both verdicts", |lab| {
         Ok(lab.0.window.find_all("[data-role='verdicts'] [data-verdict='good'] .link")?.len() == 2)
@@ -80,7 +80,7 @@ pub(super) fn explains_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String>
     let content = "return [...document.querySelectorAll('[data-role=verdicts] .link')]
         .map(one => one.textContent.split(' ')[0]).join(' ')";
     let output = lab.0.window.run(content, &[])?;
-    ensure(output == "Decided Why?", format!("the verdicts offer {output}"))?;
+    ensure(output == "Decided Show", format!("unexpected verdict links: {output}"))?;
     lab.0.window.click("[data-verdict]:last-child .link")?;
     let chain = lab.0.window.find("[data-role='event-panel'] .chain .event:last-child")?;
     let last = lab.0.window.text(&chain)?;
@@ -97,7 +97,7 @@ pub(super) fn uses_canvas_under_load(ctx: &mut TestContext<'_>) -> Result<(), St
     ctx.open(&format!("#{}&at=6000000&sel=.50000", shardlab::session::encode_link(text)))?;
     let lab = lab::LabPage(ctx);
     lab.await_open()?;
-    lab.until("the far moment", |lab| Ok(lab.time_micros()? == 6_000_000))?;
+    lab.until("the linked time", |lab| Ok(lab.time_micros()? == 6_000_000))?;
     let window = lab.0.window;
     window.find("[data-role='event-panel'] > .events li")?;
     window.find(".lab [data-flight]")?;

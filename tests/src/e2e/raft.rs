@@ -3,7 +3,7 @@
 use super::lab::{self, LabPage};
 use super::{TestContext, ensure};
 
-/// Five replicas under traffic, in three steps.
+/// Five replicas under traffic. Each of the three captions is a walkthrough step.
 pub(super) const RAFT_SCENARIO: &str = "\
 title    Five agree
 summary  Five nodes keep one log.
@@ -12,9 +12,9 @@ end      6s
 raft     5 nodes, election 150ms..300ms
 load     20 keys \"user:{n}\"
 traffic  c: 20/s, 50% get 50% put, keys uniform, 2 clients
-at 1s    say \"A majority is enough.\"
-at 2s    say \"So two may fall.\"
-at 4s    say \"And come back.\"
+at 1s    caption \"A majority is enough.\"
+at 2s    caption \"So two may crash.\"
+at 4s    caption \"And come back.\"
 expect   elections < 9
 ";
 
@@ -36,18 +36,18 @@ fn run_until(lab: &LabPage<'_, '_>, content: &str) -> Result<(), String> {
     let script = "const field = document.querySelector('[data-role=until]');
         field.value = arguments[0];
         field.dispatchEvent(new Event('input', { bubbles: true }));
-        await new Promise(go => setTimeout(go, 100));
+        await new Promise(resolve => setTimeout(resolve, 100));
         field.form.requestSubmit();";
     lab.0.window.run_async(script, &[content.into()])?;
     lab.until("the run to stop", |lab| Ok(lab.time_micros()? > before && !lab.is_playing()?))
 }
 
-pub(super) fn elects(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn reelects_after_leader_crash(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
-    ensure(leader(&lab)?.is_empty(), "somebody leads before the start")?;
+    ensure(leader(&lab)?.is_empty(), "there is a leader at time zero")?;
     run_until(&lab, "leader")?;
     let first = leader(&lab)?;
-    ensure(!first.is_empty(), "nobody leads after an election")?;
+    ensure(!first.is_empty(), "no leader after the election")?;
     let before = lab.text()?;
     select_replica(&lab, &first)?;
     lab.0.window.click("[data-role='node-panel'] [data-role='crash']")?;
@@ -58,14 +58,14 @@ pub(super) fn elects(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ensure(!second.is_empty() && second != first, format!("{second:?} leads after {first}"))?;
     lab.0.window.find("[data-mark='term']")?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until("the old text", |lab| Ok(lab.text()? == before))?;
-    lab.until("the first to lead on", |lab| Ok(leader(lab)? == first))?;
+    lab.until("the original scenario", |lab| Ok(lab.text()? == before))?;
+    lab.until("the original leader", |lab| Ok(leader(lab)? == first))?;
     select_replica(&lab, &first)?;
     lab.0.window.click("[data-role='node-panel'] [data-role='snapshot']")?;
     lab.until_text_has(&format!("snapshot {first}"))
 }
 
-pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn supports_keyboard(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
     lab.0.window.run("document.activeElement.blur()", &[])?;
     // The run is simulated incrementally, so the last step may appear late.
@@ -79,8 +79,8 @@ pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.until("the second step", |lab| Ok(lab.time_micros()? == 2_000_000))?;
     let output = lab.0.window.find("[data-role='caption']")?;
     ensure(
-        lab.0.window.text(&output)?.contains("two may fall"),
-        "the second step has other words",
+        lab.0.window.text(&output)?.contains("two may crash"),
+        "wrong caption at the second step",
     )?;
     lab.0.window.key("<")?;
     lab.until("the first step again", |lab| Ok(lab.time_micros()? == 1_000_000))?;
@@ -100,15 +100,15 @@ pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
         format!("the arrows lead from {start} to {end}"),
     )?;
     let output = lab.0.window.find("[data-role='cell-told']")?;
-    ensure(lab.0.window.text(&output)?.contains("term"), "the cell says nothing")?;
+    ensure(lab.0.window.text(&output)?.contains("term"), "the cell description has no term")?;
     lab.0.window.key("Enter")?;
     lab.0.window.find("[data-role='entry-panel']")?;
-    lab.until("why it is committed", |lab| {
+    lab.until("the entry's commit history", |lab| {
         Ok(lab.0.window.find_all("[data-role='entry-why'] .events li")?.len() > 5)
     })?;
     let before = lab.time_micros()?;
     lab.0.window.click("[data-role='entry-why'] .events li button")?;
-    lab.until("the moment of its proposal", |lab| Ok(lab.time_micros()? < before))?;
+    lab.until("the seek to the proposal", |lab| Ok(lab.time_micros()? < before))?;
     // Clicking a child element also selects the cell.
     lab.0.window.key("2")?;
     lab.0.window.find("[data-role='node-panel'][data-node='n2']")?;
@@ -119,7 +119,7 @@ pub(super) fn works_by_keys(ctx: &mut TestContext<'_>) -> Result<(), String> {
 pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RAFT_SCENARIO)?;
     lab.0.window.press(".lanes")?;
-    lab.until("a later moment", |lab| Ok(lab.time_micros()? > 0))?;
+    lab.until("the seek to finish", |lab| Ok(lab.time_micros()? > 0))?;
     lab.expand_section("ask")?;
     let pick = "const verb = document.querySelector('[data-role=ask-verb]');
         verb.value = 'cas'; verb.dispatchEvent(new Event('change', { bubbles: true }));";
@@ -134,23 +134,23 @@ pub(super) fn sends_requests(ctx: &mut TestContext<'_>) -> Result<(), String> {
         Ok::<_, String>(output.as_str().unwrap_or_default().to_owned())
     };
     lab.0.window.find("[data-role='ask-waits']")?;
-    lab.until("the question", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
+    lab.until("the request", |lab| Ok(output(lab)?.contains("cas x null 1")))?;
     let before = output(&lab)?;
     lab.0.window.click("[data-role='play']")?;
-    lab.until("an answer", |lab| Ok(output(lab)? != before))?;
+    lab.until("the response", |lab| Ok(output(lab)? != before))?;
     lab.pause()?;
     lab.0.window.click("[data-role='group-add']")?;
     lab.until_text_has("join n6")?;
     lab.0.window.find("[data-role='replica'][data-node='n6']")?;
     // Seek to before the last caption.
     lab.0.window.press(".lanes")?;
-    lab.until("the middle of the story", |lab| {
+    lab.until("the middle of the run", |lab| {
         Ok((2_000_000..4_000_000).contains(&lab.time_micros()?))
     })?;
     // Taking over removes future statements; undo restores them.
     lab.0.window.click("[data-role='take-over']")?;
-    lab.until("an end of the story", |lab| Ok(!lab.text()?.contains("And come back")))?;
-    ensure(lab.text()?.contains("So two may fall"), "what has been said is gone too")?;
+    lab.until("future statements to be removed", |lab| Ok(!lab.text()?.contains("And come back")))?;
+    ensure(lab.text()?.contains("So two may crash"), "a past caption was removed")?;
     lab.0.window.click("[data-role='undo']")?;
     lab.until_text_has("And come back")
 }
@@ -174,7 +174,7 @@ fn ranking_cell(lab: &LabPage<'_, '_>, cluster: &str, metric: &str) -> Result<St
     Ok(output.as_str().unwrap_or_default().to_owned())
 }
 
-pub(super) fn ranks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn ranks_clusters_by_metric(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, TWO)?;
     let initial = ranking_cell(&lab, "local", "throughput")?;
     run_until(&lab, "leader")?;
@@ -182,24 +182,24 @@ pub(super) fn ranks(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run("document.querySelector('[data-role=metrics-whole]').click()", &[])?;
     lab.0.window.find("[data-role='metrics-luck']")?;
     let marked = lab.0.window.find_all("[data-role='metrics-ranking'] :is(.best, .worst)")?.len();
-    ensure(marked == 0, format!("{marked} are marked after one seed"))?;
+    ensure(marked == 0, format!("{marked} cells were ranked after only one seed"))?;
     lab.0.window.run("document.querySelector('[data-role=metrics-luck]').click()", &[])?;
     lab.until("the best to be marked", |lab| {
         Ok(ranking_cell(lab, "local", "messages-per-read")?.contains("(best)"))
     })?;
     let worst = ranking_cell(&lab, "index", "messages-per-read")?;
-    ensure(worst.starts_with('▼') && worst.ends_with("(worst)"), format!("a round is {worst}"))?;
+    ensure(worst.starts_with('▼') && worst.ends_with("(worst)"), format!("ReadIndex should rank worst, found {worst}"))?;
     ensure(
         ranking_cell(&lab, "local", "throughput")? != initial,
-        "the whole run is as its beginning",
+        "whole-run throughput equals the initial value",
     )
 }
 
-/// Keeps every sentence of the live region.
-const LISTEN: &str = "window.heard = [];
-    const voice = document.querySelector('[data-role=narration]');
-    new MutationObserver(() => window.heard.push(voice.textContent))
-        .observe(voice, { childList: true, characterData: true, subtree: true });";
+/// Records every announcement of the ARIA live region.
+const LISTEN: &str = "window.announcements = [];
+    const region = document.querySelector('[data-role=narration]');
+    new MutationObserver(() => window.announcements.push(region.textContent))
+        .observe(region, { childList: true, characterData: true, subtree: true });";
 
 /// Has no captions, so trace events are announced instead.
 const QUIET: &str = "\
@@ -218,17 +218,17 @@ pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> 
     lab.0.window.click("[data-role='play']")?;
     let output = |content: &'static str| {
         move |lab: &LabPage<'_, '_>| {
-            let script = "return window.heard.some(said => said.includes(arguments[0]))";
+            let script = "return window.announcements.some(text => text.includes(arguments[0]))";
             Ok(lab.0.window.run(script, &[content.into()])? == true)
         }
     };
-    lab.until("who leads to be told", output(" leads term 1"))?;
-    lab.until("the fall to be told", output("1 s: n1 crashes"))?;
+    lab.until("the leader announcement", output(" becomes leader in term 1"))?;
+    lab.until("the crash announcement", output("1 s: n1 crashes"))?;
     lab.0.window.key("End")?;
-    lab.until("the verdicts to be told", output("1 of 2 expectations hold"))?;
-    let nobody = "return window.heard.filter(said => said && !/: (n|.*expect)/.test(said))";
+    lab.until("the verdict announcement", output("1 of 2 expectations hold"))?;
+    let nobody = "return window.announcements.filter(text => text && !/: (n|.*expect)/.test(text))";
     let nobody = lab.0.window.run(nobody, &[])?;
-    ensure(nobody == serde_json::json!([]), format!("nobody is named in {nobody}"))?;
+    ensure(nobody == serde_json::json!([]), format!("announcements without a subject: {nobody}"))?;
     let lab = lab::open(lab.0, RAFT_SCENARIO)?;
     lab.until("three steps", |lab| {
         let place = "return document.querySelector('[data-role=steps-place]')?.textContent";
@@ -239,5 +239,5 @@ pub(super) fn announces_events(ctx: &mut TestContext<'_>) -> Result<(), String> 
         lab.until("the next step", |lab| Ok(lab.time_micros()? == moment))?;
     }
     let place = lab.0.window.find("[data-role='steps-place']")?;
-    ensure(lab.0.window.text(&place)? == "The end", "the end has no name")
+    ensure(lab.0.window.text(&place)? == "The end", "wrong step label at the end")
 }

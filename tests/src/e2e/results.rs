@@ -13,7 +13,7 @@ link     far.n1 -> far.n2 latency 5ms
 load     50 keys \"k:{n}\"
 traffic  c: 60/s, 70% get 30% put
 ";
-/// One store with more and more clients.
+/// A parameter sweep over the number of clients.
 const MORE: &str = "\
 seed     3
 end      2s
@@ -32,13 +32,13 @@ node     message 100us
 ring     3 nodes
 load     50 keys \"k:{n}\"
 at 500ms c1: put x 1
-at 1s    say \"A disk goes.\"
+at 1s    caption \"A disk is wiped.\"
 at 2s    wipe n1
 expect   failed = 0
 expect   not durable
 ";
 const CAPTURE_DOWNLOAD: &str =
-    "URL.createObjectURL = blob => { blob.text().then(it => (window.left = it)); throw blob; }";
+    "URL.createObjectURL = blob => { blob.text().then(it => (window.downloaded = it)); throw blob; }";
 
 fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, String> {
     let content = lab.0.window.run(&format!("return {script} ?? ''"), &[])?;
@@ -47,10 +47,10 @@ fn eval_string(lab: &lab::LabPage<'_, '_>, script: &str) -> Result<String, Strin
 
 pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open_with_params(ctx, TWO, "")?;
-    lab.until("the answer", |lab| {
+    lab.until("the result", |lab| {
         let content =
             eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
-        Ok(content.contains("99 % of the"))
+        Ok(content.contains("p99"))
     })?;
     let cursor = "document.querySelector('.chart-hand')";
     lab.0.window.run(&format!("{cursor}.focus()"), &[])?;
@@ -69,7 +69,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
     lab.0.window.run(CAPTURE_DOWNLOAD, &[])?;
     for (kind, expected) in [
         ("csv", "\n\"p99\",\"near\",\"0."),
-        ("csv", ",\"Side by side, with"),
+        ("csv", ",\"Cluster comparison ("),
         ("svg", ">near</text>"),
     ] {
         lab.0.window.click(".results [data-role='tables-head'] button")?;
@@ -77,7 +77,7 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
             .window
             .click(&format!(".results [data-role='tables-head'] [data-role='chart-{kind}']"))?;
         lab.until(kind, |lab| {
-            Ok(eval_string(lab, "window.left")
+            Ok(eval_string(lab, "window.downloaded")
                 .is_ok_and(|it| it.contains(expected) && it.contains("#1.")))
         })?;
     }
@@ -86,12 +86,12 @@ pub(super) fn shows_summary_and_charts(ctx: &mut TestContext<'_>) -> Result<(), 
 
 pub(super) fn marks_best_after_more_seeds(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let text =
-        "end 300ms\ntransfers near: 2 clients, at-first\ntransfers far: 2 clients, 3 replicas\n";
+        "end 300ms\ntransfers near: 2 clients, shard-coordinated\ntransfers far: 2 clients, 3 replicas\n";
     let lab = lab::open_with_params(ctx, text, "&view=results")?;
     let window = lab.0.window;
     window.find("[data-role='bars'] [data-metric='p50'] [data-cluster='near']")?;
     let marked = window.run("return document.querySelectorAll('.bar.best').length", &[])?;
-    ensure(marked == 0, format!("{marked} are the best after one seed"))?;
+    ensure(marked == 0, format!("{marked} bars were marked best after only one seed"))?;
     window.click("[data-role='luck']")?;
     window.find("[data-metric='p50'] .bar.best[data-cluster='near']").map(drop)
 }
@@ -104,10 +104,10 @@ pub(super) fn overlays_branch(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let names = "[...document.querySelectorAll('.chart-name')].map(it => it.textContent).join(' ')";
     lab.until("two lines in the charts", |lab| {
         let names = eval_string(lab, names)?;
-        Ok(names.contains("here") && names.contains("fork"))
+        Ok(names.contains("this run") && names.contains("fork"))
     })?;
-    // Nothing was changed yet, so both answered alike.
-    lab.until("the answer of both", |lab| {
+    // The branch is unmodified, so both summaries are equal.
+    lab.until("both summaries", |lab| {
         let content =
             eval_string(lab, "document.querySelector('[data-role=answer]')?.textContent")?;
         Ok(content.split_once(" In the fork: ").is_some_and(|(here, fork)| here == fork))
@@ -126,7 +126,7 @@ pub(super) fn overlays_seed(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.click("figure.chart .chart-head button")?;
     lab.0.window.click("figure.chart [data-role='chart-svg']")?;
     lab.0.window.wait_until(
-        "['Latency, p99', '>near<', 'expected of a', '#1.'].every(it => window.left?.includes(it))",
+        "['Latency, p99', '>near<', 'expected over the', '#1.'].every(it => window.downloaded?.includes(it))",
     )?;
     lab.0.window.key("Escape")?;
     accessibility::audit_both_themes(lab.0)
@@ -136,15 +136,15 @@ pub(super) fn defers_verdicts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, STORY)?;
     lab.0.window.find("[data-role='reveal']")?;
     lab.0.window.find("[data-role='gauge']")?;
-    ensure(lab.0.window.find_all("[data-verdict]")?.is_empty(), "verdicts spoil the story")?;
+    ensure(lab.0.window.find_all("[data-verdict]")?.is_empty(), "verdicts were shown before the end of the run")?;
     let top = "String(document.querySelector('.stage-side').getBoundingClientRect().top)";
     let before = eval_string(&lab, top)?;
     lab.0.window.click("[data-role='share']")?;
     lab.0.window.find(".notice")?;
-    ensure(eval_string(&lab, top)? == before, "a notice pushes the stage")?;
+    ensure(eval_string(&lab, top)? == before, "the notice shifted the layout")?;
     lab.key_on("[data-role=to-start]", "End")?;
     lab.0.window.find("[data-verdict='good']")?;
-    lab.wait_for_text("[data-verdict='caught']", "caught, as expected")
+    lab.wait_for_text("[data-verdict='caught']", "violated, as expected")
 }
 
 pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -152,9 +152,9 @@ pub(super) fn plots_parameter_sweep(ctx: &mut TestContext<'_>) -> Result<(), Str
     lab.until("a line for each value", |lab| {
         Ok(lab.0.window.find_all("[data-role='curves'] tr[data-value]")?.len() == 3)
     })?;
-    lab.until("the law", |lab| {
+    lab.until("the scalability law fit", |lab| {
         let content =
             eval_string(lab, "document.querySelector('[data-role=curves-told]')?.textContent")?;
-        Ok(content.contains("scalability"))
+        Ok(content.contains("Scalability Law fit"))
     })
 }

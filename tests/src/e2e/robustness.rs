@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::{ANIMATIONS_SETTLED, RING, TestContext, ensure, lab};
 
-/// Applies print styles on screen, awaits the `REST` placeholder, and returns the visible
+/// Applies print styles on screen, awaits the `SETTLED` placeholder, and returns the visible
 /// selectors.
 const VISIBLE_IN_PRINT: &str = "const rules = [];
     const gather = (list) => { for (const rule of list) {
@@ -19,13 +19,13 @@ const VISIBLE_IN_PRINT: &str = "const rules = [];
     const style = new CSSStyleSheet();
     style.replaceSync(rules.join('\\n'));
     document.adoptedStyleSheets = [style];
-    await REST;
-    const seen = (query) => [...document.querySelectorAll(query)].some(it => it.checkVisibility({ visibilityProperty: true }));
-    const parts = arguments[0].filter(seen);
+    await SETTLED;
+    const isVisible = (query) => [...document.querySelectorAll(query)].some(it => it.checkVisibility({ visibilityProperty: true }));
+    const parts = arguments[0].filter(isVisible);
     document.adoptedStyleSheets = [];
     return parts;";
 
-pub(super) fn prints(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn prints_on_one_page(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, RING)?;
     lab.0.window.key("End")?;
     lab.until("the end", |lab| Ok(lab.time_micros()? == 5_000_000))?;
@@ -46,14 +46,14 @@ pub(super) fn prints(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let seen = lab
         .0
         .window
-        .run_async(&VISIBLE_IN_PRINT.replace("REST", ANIMATIONS_SETTLED), &[parts.into()])?;
+        .run_async(&VISIBLE_IN_PRINT.replace("SETTLED", ANIMATIONS_SETTLED), &[parts.into()])?;
     let seen: Vec<&str> = seen.as_array().into_iter().flatten().filter_map(Value::as_str).collect();
-    ensure(seen == printed, format!("on paper one sees {seen:?} and not just {printed:?}"))?;
+    ensure(seen == printed, format!("expected {printed:?} in print, found {seen:?}"))?;
     // Not every driver supports printing.
     match lab.0.window.print() {
         Ok(pdf) => {
             let pages = pages(&pdf);
-            ensure(pages == 1, format!("the stage and the verdicts take {pages} sheets, not one"))
+            ensure(pages == 1, format!("expected 1 printed page, found {pages}"))
         }
         Err(error) => {
             lab.0.notes.push(format!("nothing was printed: {error}"));
@@ -93,21 +93,21 @@ pub(super) fn panic_preserves_scenario(ctx: &mut TestContext<'_>) -> Result<(), 
         let end = "return document.querySelector('[data-role=playhead]').ariaValueMax";
         Ok(lab.0.window.run(end, &[])?.as_str().is_some_and(|end| end.starts_with('4')))
     })?;
-    let script = "try { window.wasmBindings.fall_on_purpose('on purpose, to see what remains'); } catch {}
+    let script = "try { window.wasmBindings.trigger_panic('deliberate test panic'); } catch {}
         const box = document.getElementById('fallen');
-        if (!box) return ['nothing is said'];
+        if (!box) return ['no crash dialog'];
         const area = box.querySelector('textarea');
         area.focus(); area.select();
         return [box.getAttribute('role'), box.querySelector('pre').textContent,
                 area.value.slice(area.selectionStart, area.selectionEnd),
-                box.checkVisibility() && area.checkVisibility() && !area.disabled ? 'seen' : 'hidden'];";
+                box.checkVisibility() && area.checkVisibility() && !area.disabled ? 'visible' : 'hidden'];";
     let output = lab.0.window.run(script, &[])?;
-    ensure(output[0] == "alert", format!("a fall is told as {output}"))?;
+    ensure(output[0] == "alert", format!("the crash dialog is not an alert: {output}"))?;
     let content = output[1].as_str().unwrap_or_default();
-    ensure(content.contains("on purpose"), format!("the error is told as {content:?}"))?;
+    ensure(content.contains("deliberate test panic"), format!("unexpected panic message: {content:?}"))?;
     let recovered = output[2].as_str().unwrap_or_default();
     ensure(recovered.trim() == text.trim(), format!("the text to copy is {recovered:?}"))?;
-    ensure(output[3] == "seen", "the text that is left cannot be seen")?;
+    ensure(output[3] == "visible", "the recovered scenario is hidden")?;
     lab.0.window.click("#fallen button")?;
     lab.await_open()
 }
@@ -117,7 +117,7 @@ const COUNT_CLOCK_UPDATES: &str =
     let moves = 0, frames = 0, before = clock();
     const end = performance.now() + 2600;
     while (performance.now() < end) {
-        await new Promise(go => requestAnimationFrame(go));
+        await new Promise(resolve => requestAnimationFrame(resolve));
         frames += 1;
         const now = clock();
         if (now !== before) { moves += 1; before = now; }
@@ -136,7 +136,7 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
     let (flowing, frames) = watch()?;
     ensure(
         flowing > 7 && flowing * 2 > frames,
-        format!("time moves {flowing} times in {frames} frames and 2.6 s; it should flow"),
+        format!("expected smooth playback, found {flowing} clock updates in {frames} frames"),
     )?;
     // Emulate `prefers-reduced-motion`.
     let script = "const real = window.matchMedia.bind(window);
@@ -152,7 +152,7 @@ pub(super) fn respects_reduced_motion(ctx: &mut TestContext<'_>) -> Result<(), S
     let (steps, _) = watch()?;
     ensure(
         (2..=7).contains(&steps),
-        format!("time moves {steps} times in 2.6 s, not in half seconds"),
+        format!("expected a clock update every 0.5 s, found {steps} in 2.6 s"),
     )
 }
 
@@ -166,10 +166,10 @@ pub(super) fn exposes_script_api(ctx: &mut TestContext<'_>) -> Result<(), String
     ensure(output == expected, format!("window.shardlab answers {output}"))?;
     // Invalid input must not crash the page.
     let script =
-        "const name = (wrong) => { try { wrong(); } catch (error) { return error.name; } };
+        "const name = (call) => { try { call(); } catch (error) { return error.name; } };
         return [name(() => shardlab.run(5)), name(() => shardlab.sweep('', 5, 1)),
                 shardlab.run('rng 4').ok, !!document.getElementById('fallen')];";
     let output = ctx.window.run(script, &[])?;
     let expected = serde_json::json!(["TypeError", "RangeError", false, false]);
-    ensure(output == expected, format!("to mistakes window.shardlab answers {output}"))
+    ensure(output == expected, format!("unexpected results for invalid input: {output}"))
 }

@@ -8,7 +8,7 @@ sql      3 shards
 at 100ms ann: run \"create table t (id int, n int) shard by hash (id)\"
 at 200ms ann: run \"insert into t select i, i from generate_series(1, 90) as i\"
 end      3s
-expect   right-answers
+expect   correct-results
 ";
 
 pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
@@ -21,26 +21,26 @@ pub(super) fn runs_queries(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.run(&format!("{field}.focus()"), &[])?;
     lab.0.window.type_text("slect 1")?;
     lab.0.window.key("Control+Enter")?;
-    lab.until("the mistake", |lab| {
+    lab.until("the syntax error", |lab| {
         let output =
             lab.0.window.run("return document.querySelector('.sql-wrong')?.textContent", &[])?;
-        Ok(output.as_str().is_some_and(|output| output.contains("did you mean SELECT")))
+        Ok(output.as_str().is_some_and(|output| output.contains("did you mean \"SELECT\"")))
     })?;
-    ensure(!lab.text()?.contains("slect"), "what is no SQL stands in the text")?;
+    ensure(!lab.text()?.contains("slect"), "invalid SQL was added to the scenario")?;
     lab.0.window.run(&format!("{field}.value = ''"), &[])?;
     lab.0.window.type_text("select count(*) from t where id > 30")?;
     lab.0.window.key("Control+Enter")?;
     lab.until_text_has("you: run \"select count(*) from t where id > 30\"")?;
-    lab.until("the answer", |lab| {
+    lab.until("the result", |lab| {
         let script = "return document.querySelector('[data-role=sql-answer] td')?.textContent";
         Ok(lab.0.window.run(script, &[])? == "60")
     })?;
-    lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB in all")?;
+    lab.wait_for_text("[data-role=sql-bytes]", "1.44 kB total")?;
     let lanes = lab.0.window.find_all("[data-role='sql-lanes'] li")?.len();
     ensure(lanes == 3, format!("{lanes} lanes for three shards"))?;
     // A rejected statement takes no simulated time but must still appear last.
     type_and_press(&lab, "select m from t", "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-one]", "there is no column m")?;
+    lab.wait_for_text("[data-role=sql-one]", "column \"m\" does not exist")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit_both_themes(ctx)
 }
@@ -54,7 +54,7 @@ fn type_and_press(lab: &lab::LabPage<'_, '_>, text: &str, key: &str) -> Result<(
     lab.0.window.key(key)
 }
 
-pub(super) fn compares(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn compares_shard_keys_and_plans(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SHOP)?;
     let window = &lab.0.window;
     window.press(".lanes")?;
@@ -71,12 +71,12 @@ pub(super) fn compares(ctx: &mut TestContext<'_>) -> Result<(), String> {
     window.click("[data-role=sql-force]")?;
     lab.wait_for_text("[data-role=sql-plan] mark", "join_strategy forces")?;
     let focus = window.run("return document.activeElement.dataset.sheet", &[])?;
-    ensure(focus == "sql", "the focus went away with the button")?;
+    ensure(focus == "sql", "focus was lost when the button disappeared")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit(ctx)
 }
 
-pub(super) fn scrolls(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn scrolls_large_result_and_imports_schema(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, SHOP)?;
     lab.0.window.press(".lanes")?;
     type_and_press(&lab, "select i from generate_series(1, 1000000) as i", "Control+Enter")?;
@@ -103,33 +103,33 @@ pub(super) fn cancels_long_statement(ctx: &mut TestContext<'_>) -> Result<(), St
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     // Schema import is all or nothing.
     type_and_press(&lab, "create table u (id int); create table t (id int)", "Control+Enter")?;
-    lab.wait_for_text(".sql-wrong", "Nothing was run")?;
+    lab.wait_for_text(".sql-wrong", "No statements were run")?;
     // This query cannot be predicted to exceed the row limit.
     let endless = "select count(*) from generate_series(1, 1000000) a where exists \
         (select 1 from generate_series(a, a + 1000000) b where b < 0)";
     type_and_press(&lab, endless, "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-gone]", "A node is stopped at 200")?;
+    lab.wait_for_text("[data-role=sql-gone]", "The limit is 200")?;
     window.key("Escape")?;
-    lab.until("the end of it", |lab| {
+    lab.until("the cancellation", |lab| {
         Ok(lab.0.window.find_all("[data-role=sql-long]")?.is_empty())
     })?;
-    ensure(!lab.text()?.contains("exists"), "what was cancelled stands in the text")?;
+    ensure(!lab.text()?.contains("exists"), "the cancelled statement was added to the scenario")?;
     // An oversized cross join is rejected up front.
     let all = "select count(*) from generate_series(1, 1000000) a, generate_series(1, 1000000) b";
     type_and_press(&lab, all, "Control+Enter")?;
-    lab.wait_for_text("[data-role=sql-one]", "more than 200000000 rows")
+    lab.wait_for_text("[data-role=sql-one]", "work limit of 200000000 rows")
 }
 
 pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    // Hours of work, in a link.
+    // These statements would take hours to run.
     let endless = "every 10ms from 1s until 2900ms bob: run \"select count(*) from generate_series(1, 1000000) a \
         where exists (select 1 from generate_series(a, a + 1000000) b where b < 0)\"\n";
     let lab = lab::open(ctx, &format!("{SHOP}{endless}"))?;
-    lab.wait_for_text("[data-role=halted]", "A statement at 1 s takes long")?;
-    lab.wait_for_text("[data-role=halted] [data-role=sql-gone]", "A node is stopped at 200")?;
+    lab.wait_for_text("[data-role=halted]", "halted before a slow statement at 1 s")?;
+    lab.wait_for_text("[data-role=halted] [data-role=sql-gone]", "The limit is 200")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-cancel]")?;
-    lab.wait_for_text("[data-role=halted]", "for as long as it takes")?;
-    // All before it can be looked at.
+    lab.wait_for_text("[data-role=halted]", "until it finishes")?;
+    // The run up to the slow statement can still be inspected.
     lab.0.window.press(".lanes")?;
     lab.wait_for_text("[data-role=sql-tables]", "90 rows")?;
     let lab::LabPage(ctx) = lab;
@@ -137,9 +137,9 @@ pub(super) fn defers_long_statement_in_link(ctx: &mut TestContext<'_>) -> Result
     let long =
         "at 1s bob: run \"select count(*) from generate_series(1, 40000000) i where i % 8 = 0\"\n";
     let lab = lab::open(ctx, &format!("{}{long}", SHOP.replace("3s", "2s")))?;
-    lab.wait_for_text("[data-role=halted]", "comes to: 5000000")?;
-    lab.wait_for_text("[data-role=halted]", "1 of 1 expectations hold")?;
+    lab.wait_for_text("[data-role=halted]", "”: 5000000")?;
+    lab.wait_for_text("[data-role=halted]", "1 of 1 expectations passed")?;
     lab.0.window.click("[data-role=halted] [data-role=sql-anyway]")?;
-    lab.until("its end", |lab| Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty()))?;
+    lab.until("the statement to finish", |lab| Ok(lab.0.window.find_all("[data-role=halted]")?.is_empty()))?;
     lab.wait_for_text("[data-role=sql-answer] td", "5000000")
 }

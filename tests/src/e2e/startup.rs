@@ -6,11 +6,11 @@ use serde_json::Value;
 
 use super::{TestContext, ensure};
 
-pub(super) fn starts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn starts_under_a_base_path(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.open("")?;
     let text = ctx.window.run("return document.body.innerText", &[])?;
     let text = text.as_str().unwrap_or_default();
-    ensure(text.contains("Shardlab"), format!("the page does not say its name but {text:?}"))?;
+    ensure(text.contains("Shardlab"), format!("the page does not mention Shardlab: {text:?}"))?;
     // The gallery is rendered one frame after start-up.
     ctx.window.wait_until("document.querySelector('.cards')")?;
     let styled = "getComputedStyle(document.querySelector('.cards')).display === 'grid'";
@@ -18,7 +18,7 @@ pub(super) fn starts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     // Test the hang detector in both directions.
     ensure(ctx.window.is_rendering(Duration::from_secs(5)), "no frame is drawn")?;
     ctx.window.run("window.requestAnimationFrame = () => 0", &[])?;
-    ensure(!ctx.window.is_rendering(Duration::from_millis(300)), "a frame was drawn that was not")
+    ensure(!ctx.window.is_rendering(Duration::from_millis(300)), "the simulated rendering hang was not detected")
 }
 
 /// Returns the texts, links and positions that the static and the mounted start page share.
@@ -35,7 +35,7 @@ pub(super) fn static_page_matches_the_mounted_one(ctx: &mut TestContext<'_>) -> 
     const MAX_SHIFT_PX: f64 = 3.0;
     for width in [390, 1440] {
         ctx.window.resize(width, 900)?;
-        ctx.open_with_fault("gone", "wasm", "")?;
+        ctx.open_with_fault("missing", "wasm", "")?;
         let before = ctx.window.run(LANDMARKS, &[])?;
         ctx.open("")?;
         ctx.window.find(".hero [data-role=storage]")?;
@@ -60,17 +60,17 @@ pub(super) fn links_work_while_loading(ctx: &mut TestContext<'_>) -> Result<(), 
 }
 
 pub(super) fn reports_missing_wasm(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    ctx.open_with_fault("gone", "wasm", "")?;
+    ctx.open_with_fault("missing", "wasm", "")?;
     ctx.wait_for_status("could not be loaded")?;
     let button = ctx.window.find(".shell-load button")?;
     let content = ctx.window.text(&button)?;
-    ensure(content == "Try again", format!("the way on is {content:?}"))
+    ensure(content == "Retry", format!("unexpected retry button label: {content:?}"))
 }
 
 pub(super) fn start_page_runs_without_the_labs_file(
     ctx: &mut TestContext<'_>,
 ) -> Result<(), String> {
-    ctx.open_with_fault("gone", "_labs.wasm", "")?;
+    ctx.open_with_fault("missing", "_labs.wasm", "")?;
     if ctx.window.run("return !document.querySelector('link[data-labs]')", &[])? == true {
         ctx.notes.push("skipped: this build is not split".to_owned());
         return Ok(());

@@ -26,7 +26,7 @@ fn text_of(lab: &lab::LabPage<'_, '_>, role: &str) -> Result<String, String> {
     eval_string(lab, &format!("document.querySelector('[data-role={role}]')?.textContent"))
 }
 
-pub(super) fn maps_and_shrinks(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn sweeps_seeds_and_shrinks_failures(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, FAILING)?;
     lab.expand_section("sweep")?;
     let count = "const field = document.querySelector('[data-role=sweep] input[type=number]');
@@ -39,14 +39,14 @@ pub(super) fn maps_and_shrinks(ctx: &mut TestContext<'_>) -> Result<(), String> 
         return field.value;";
     ensure(
         lab.0.window.run(wrong, &[])? == "100",
-        "a number of seeds that is none goes on standing",
+        "an invalid seed count was not reset",
     )?;
     lab.0.window.run(count, &[])?;
     lab.until("all seeds", |lab| {
         Ok(text_of(lab, "sweep-summary")?.starts_with("12 of 12 seeds, 12 "))
     })?;
     let tally = text_of(&lab, "sweep-tally")?;
-    ensure(tally == "always unavailable-now = 0 fails in 12", format!("the count says {tally}"))?;
+    ensure(tally == "always unavailable-now = 0 failing seeds: 12", format!("the count says {tally}"))?;
     ensure(
         lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
         "a cell is missing",
@@ -56,19 +56,19 @@ pub(super) fn maps_and_shrinks(ctx: &mut TestContext<'_>) -> Result<(), String> 
         "more than one cell is reached by Tab",
     )?;
     // The first failure is shrunk automatically.
-    lab.until("a short text", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
+    lab.until("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
     let text = text_of(&lab, "shrunk")?;
-    ensure(is_minimal(&text), format!("this is not short: {text}"))?;
+    ensure(is_minimal(&text), format!("the shrunk scenario is not minimal: {text}"))?;
     ensure(
-        text_of(&lab, "shrink-progress")?.contains("texts tried"),
-        "nobody says how many texts were tried",
+        text_of(&lab, "shrink-progress")?.contains("candidates tried"),
+        "the number of shrink attempts is not shown",
     )?;
     let again = "document.querySelectorAll('[data-role=shrink-start]')[2].click()";
     lab.0.window.run(again, &[])?;
     lab.until("the third seed", |lab| {
-        Ok(text_of(lab, "shrink")?.starts_with("Seed 3,") && !text_of(lab, "shrunk")?.is_empty())
+        Ok(text_of(lab, "shrink")?.starts_with("Minimal failing scenario for seed 3") && !text_of(lab, "shrunk")?.is_empty())
     })?;
-    // Arrows lead from cell to cell, and Enter into the lab with that seed.
+    // Arrow keys move between cells, and Enter opens the focused seed.
     lab.0.window.run("document.querySelector('[data-seed=\"1\"]').focus()", &[])?;
     lab.0.window.key("ArrowRight")?;
     lab.0.window.key("ArrowRight")?;
@@ -78,10 +78,10 @@ pub(super) fn maps_and_shrinks(ctx: &mut TestContext<'_>) -> Result<(), String> 
     lab.until_text_has("seed     3")?;
     ensure(
         lab.0.window.find_all("[data-role='seeds'] [data-seed]")?.len() == 12,
-        "the map is gone after a seed was opened",
+        "opening a seed cleared the seed grid",
     )?;
     lab.0.window.run("document.querySelector('[data-role=shrink-open]').click()", &[])?;
-    lab.until("the short text in the lab", |lab| Ok(is_minimal(&lab.text()?)))
+    lab.until("the shrunk scenario in the editor", |lab| Ok(is_minimal(&lab.text()?)))
 }
 
 /// Whether exactly one fault and its recovery remain.
@@ -92,7 +92,7 @@ fn is_minimal(text: &str) -> bool {
     faults.iter().any(|fault| timed == fault)
 }
 
-/// Chooses a mix by its place in the list.
+/// Selects a nemesis preset by index.
 const CHOOSE: &str = "const field = document.querySelector('[data-role=nemesis]');
     field.value = arguments[0]; field.dispatchEvent(new Event('change', { bubbles: true }));";
 
@@ -102,36 +102,36 @@ pub(super) fn selects_nemesis(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.find("[data-role='nemesis']")?;
     lab.0.window.run(CHOOSE, &["0".into()])?;
     lab.until_text_has("nemesis  crash pause, every")?;
-    lab.until("its meaning", |lab| Ok(text_of(lab, "nemesis-means")?.starts_with("Nodes fall")))?;
+    lab.until("the preset description", |lab| Ok(text_of(lab, "nemesis-means")?.starts_with("Nodes crash")))?;
     lab.0.window.run(CHOOSE, &["1".into()])?;
-    lab.until_text_has("nemesis  cut one-way, every")?;
-    ensure(lab.text()?.matches("nemesis").count() == 1, "the first mix is still there")?;
+    lab.until_text_has("nemesis  partition one-way, every")?;
+    ensure(lab.text()?.matches("nemesis").count() == 1, "the first preset was not replaced")?;
     lab.0.window.run(CHOOSE, &["".into()])?;
     lab.until("no nemesis", |lab| Ok(!lab.text()?.contains("nemesis")))?;
     lab.0.window.click("[data-role='undo']")?;
-    lab.until_text_has("nemesis  cut one-way, every")?;
+    lab.until_text_has("nemesis  partition one-way, every")?;
     let refused = eval_string(
         &lab,
         "[...document.querySelectorAll('[data-role=nemesis] option')]
             .filter(option => option.disabled).map(option => option.textContent).join()",
     )?;
     ensure(
-        refused == "Members and transfers",
-        format!("a ring has no members to change, and no other trouble is refused: {refused}"),
+        refused == "Membership and leadership",
+        format!("only membership faults should be disabled for a ring, found {refused}"),
     )?;
-    lab.set_text("title    Paper\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
-    lab.until("a reason", |lab| Ok(text_of(lab, "nemesis-means")?.contains("no machines")))?;
+    lab.set_text("title    Placement\nend      1s\nplace    a: ring, 4 nodes, 10 vnodes\n")?;
+    lab.until("a reason", |lab| Ok(text_of(lab, "nemesis-means")?.contains("no simulated nodes")))?;
     let disabled =
         eval_string(&lab, "String(document.querySelector('[data-role=nemesis]').disabled)")?;
-    ensure(disabled == "true", "paper can be troubled")
+    ensure(disabled == "true", "the nemesis selector should be disabled for a placement cluster")
 }
 
-pub(super) fn is_clean(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn passes_axe_audit(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, FAILING)?;
     lab.expand_section("sweep")?;
     lab.0.window.click("[data-role='sweep-start']")?;
-    lab.until("a short text", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
-    lab.until("no more seeds to come", |lab| {
+    lab.until("the shrunk scenario", |lab| Ok(!text_of(lab, "shrunk")?.is_empty()))?;
+    lab.until("the sweep to finish", |lab| {
         Ok(lab.0.window.find_all(".seeds .ahead")?.is_empty())
     })?;
     let lab::LabPage(ctx) = lab;

@@ -1,38 +1,38 @@
-// The controls of a scenario that a finger could miss, in a frame of a phone's width, tab by tab.
-const [address, name, at] = arguments;
-const LEAST = 23.5;
-const rest = (millis) => new Promise((go) => setTimeout(go, millis));
+// Returns the touch targets under 24 px (WCAG 2.5.8) on every tab of a scenario at phone width.
+const [address, name, timeMicros] = arguments;
+const MIN_SIZE_PX = 23.5;
+const sleep = (millis) => new Promise((resolve) => setTimeout(resolve, millis));
 const frame = document.body.appendChild(document.createElement("iframe"));
-Object.assign(frame, { width: 390, height: 800, src: `${address}#${name && `gallery=${name}&at=${at}`}` });
-const ready = name ? `.lab [data-role=clock][data-at="${at}"]` : "[data-scenario]";
+Object.assign(frame, { width: 390, height: 800, src: `${address}#${name && `gallery=${name}&at=${timeMicros}`}` });
+const ready = name ? `.lab [data-role=clock][data-at="${timeMicros}"]` : "[data-scenario]";
 for (let tries = 0; !frame.contentDocument?.querySelector(ready); tries++) {
-  if (tries > 600) throw new Error(`${name} does not come to ${at}`);
-  await rest(100);
+  if (tries > 600) throw new Error(`${name} did not reach time ${timeMicros}`);
+  await sleep(100);
 }
 const [page, style] = [frame.contentDocument, frame.contentWindow.getComputedStyle];
-const reach = (control) => {
+const targetSize = (control) => {
   let { width, height } = (control.closest("label") ?? control).getBoundingClientRect();
-  // A line is as thick as it is stroked, and what stands behind a control may be wider than it.
+  // A stroked hit path or an `::after` element can enlarge the target.
   const line = control.querySelector("path[class$=-reach]");
-  const thick = line ? parseFloat(style(line).strokeWidth) : 0;
+  const strokeWidth = line ? parseFloat(style(line).strokeWidth) : 0;
   const after = style(control, "::after");
-  const [wide, high] = after.position === "absolute" ? [after.width, after.height].map(parseFloat) : [0, 0];
-  return [Math.max(width + thick, wide || 0), Math.max(height + thick, high || 0)];
+  const [afterWidth, afterHeight] = after.position === "absolute" ? [after.width, after.height].map(parseFloat) : [0, 0];
+  return [Math.max(width + strokeWidth, afterWidth || 0), Math.max(height + strokeWidth, afterHeight || 0)];
 };
-const small = new Set();
+const undersized = new Set();
 let count = 0;
 for (const tab of [null, ...page.querySelectorAll("[role=tab]")]) {
   tab?.click();
-  await rest(400);
+  await sleep(400);
   for (const control of page.querySelectorAll("button, a[href], input, select, summary, [role=button], [role=gridcell][tabindex]")) {
     const box = control.getBoundingClientRect();
-    // A link within a sentence has the height of its line.
+    // WCAG exempts inline links.
     const isInline = control.matches("p a, li a") && style(control).display === "inline";
     if (box.width < 2 || box.height < 2 || isInline || style(control).visibility === "hidden") continue;
     count += 1;
-    const size = reach(control);
-    if (Math.min(...size) < LEAST) small.add(`${name}: ${control.localName}.${control.getAttribute("class") ?? ""} ${control.dataset.role ?? ""} ${size.map(Math.round).join("×")}`);
+    const size = targetSize(control);
+    if (Math.min(...size) < MIN_SIZE_PX) undersized.add(`${name}: ${control.localName}.${control.getAttribute("class") ?? ""} ${control.dataset.role ?? ""} ${size.map(Math.round).join("×")}`);
   }
 }
 frame.remove();
-return count < 10 ? [`${name}: only ${count} controls`] : [...small];
+return count < 10 ? [`${name}: only ${count} controls`] : [...undersized];

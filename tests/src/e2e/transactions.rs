@@ -1,4 +1,4 @@
-//! Transactions and storage engines: by keys alone, on a phone, and clean under axe-core.
+//! The transaction and storage labs: keyboard use, phone layout and axe-core audits.
 
 use super::{TestContext, accessibility, ensure, lab};
 
@@ -24,7 +24,7 @@ end      1s
 engine   a: lsm levelled, 1000 keys, 2 workers, reads 50%
 ";
 
-pub(super) fn explains(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn explains_reads_and_anomalies(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, LOST)?;
     lab.key_on("[data-role=to-start]", "End")?;
     lab.wait_for_text("[data-role=source]", "t2's 12 is newer than its snapshot")?;
@@ -42,7 +42,7 @@ pub(super) fn explains(ctx: &mut TestContext<'_>) -> Result<(), String> {
     accessibility::audit_both_themes(lab.0)
 }
 
-pub(super) fn fit_a_phone(ctx: &mut TestContext<'_>) -> Result<(), String> {
+pub(super) fn fits_a_narrow_screen(ctx: &mut TestContext<'_>) -> Result<(), String> {
     ctx.window.resize(390, 740)?;
     let seen = narrow(ctx);
     ctx.window.resize(1400, 900)?;
@@ -56,7 +56,7 @@ fn narrow(ctx: &mut TestContext<'_>) -> Result<(), String> {
         lab.0.window.find(&format!("[data-role={role}]"))?;
         let fits =
             lab.0.window.run("return document.documentElement.scrollWidth <= innerWidth", &[])?;
-        ensure(fits == true, format!("with {role} the lab scrolls aside"))?;
+        ensure(fits == true, format!("with {role} the lab scrolls horizontally"))?;
         accessibility::audit(lab.0)?;
     }
     let lab = lab::LabPage(ctx);

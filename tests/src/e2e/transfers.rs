@@ -26,15 +26,15 @@ pub(super) fn shows_in_doubt_participants(ctx: &mut TestContext<'_>) -> Result<(
     lab.until_text_has("resolve n1 commit")
 }
 
-/// A shard is moved, the move is paused or reversed, and a machine is drained: all by keys.
-pub(super) fn moves(ctx: &mut TestContext<'_>) -> Result<(), String> {
-    let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance apart\n\
+/// Starts, pauses and reverses shard moves and drains a machine, using the keyboard.
+pub(super) fn moves_shards_and_drains_machines(ctx: &mut TestContext<'_>) -> Result<(), String> {
+    let text = "network latency 1ms, bandwidth 1MB/s\nshards 6 machines, 2 groups, 2 shards, moves catch-up, balance group-per-shard\n\
                 load 400 keys, values 2kB\nat 1s move s0 to g2\nend 1200ms\n";
     let lab = lab::open(ctx, text)?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-role=shard]", "copying")?;
-    lab.key_on("[aria-label='Pause the move of s0']", "Enter")?;
+    lab.key_on("[aria-label='Pause migration of s0']", "Enter")?;
     lab.until_text_has("pause-move s0")?;
     lab.key_on("[aria-label='Drain n3']", "Enter")?;
     lab.until_text_has("drain n3")?;
@@ -42,7 +42,7 @@ pub(super) fn moves(ctx: &mut TestContext<'_>) -> Result<(), String> {
         lab::open(lab.0, "shards 3 machines, 2 groups, 4 shards\nat 1s move s0 to g2\nend 2s\n")?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
-    lab.key_on("[aria-label='Reverse the move of s0']", "Enter")?;
+    lab.key_on("[aria-label='Revert migration of s0']", "Enter")?;
     lab.until_text_has("move s0 to g1")?;
     lab.pause()?;
     lab.key_on("[data-shard=s3]", "Enter")?;
@@ -58,7 +58,7 @@ pub(super) fn moves(ctx: &mut TestContext<'_>) -> Result<(), String> {
     for (button, statement) in [
         ("[data-role=add-machine]", "join a.n7"),
         ("[data-role=throttle]", "a: throttle-moves 100kB/s"),
-        ("[aria-label='Let g1 leave']", "leave a.g1"),
+        ("[aria-label='Remove g1']", "leave a.g1"),
     ] {
         lab.pause()?;
         lab.key_on(button, "Enter")?;
@@ -67,17 +67,17 @@ pub(super) fn moves(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-group=g3] [data-role=shard]", "s")?;
-    lab.wait_for_text("[data-role=throttle]", "Lift the limit")
+    lab.wait_for_text("[data-role=throttle]", "Remove migration limit")
 }
 
-/// A shard is killed once it was asked for its vote, so that the next messages to it are lost.
+/// Crashes a participant just after it receives the prepare request, so later messages are lost.
 pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(ctx, &BANK.replace("when n2 prepared crash coordinator\n", ""))?;
     lab.0.window.press(".lanes")?;
     lab.0.window.key("End")?;
     lab.0.window.click("[data-role=show-messages]")?;
     let passage =
-        "[...document.querySelectorAll('.passage')].find(it => /can you do/.test(it.textContent))";
+        "[...document.querySelectorAll('.passage')].find(it => /prepare /.test(it.textContent))";
     lab.until("the messages", |lab| {
         Ok(lab.0.window.run(&format!("return !!{passage}"), &[])? == true)
     })?;
@@ -85,21 +85,21 @@ pub(super) fn crashes_node_at_message(ctx: &mut TestContext<'_>) -> Result<(), S
         &format!("{passage}.dispatchEvent(new MouseEvent('click', {{ bubbles: true }}))"),
         &[],
     )?;
-    lab.wait_for_text("[data-role=event-panel]", "Kill coordinator before it leaves")?;
-    // The next message is a vote, and the one before that the question again.
+    lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before sending")?;
+    // Step to the next message, a vote, and then back to the prepare request.
     lab.key_on("[data-role=spacetime]", "ArrowDown")?;
-    lab.wait_for_text("[data-role=event-panel]", "Kill coordinator before this")?;
+    lab.wait_for_text("[data-role=event-panel]", "Crash coordinator before this")?;
     let is_chosen = format!("return {passage}.classList.contains('chosen')");
     lab.until("the next message", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == false))?;
     lab.0.window.key("ArrowUp")?;
-    lab.until("the question", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == true))?;
+    lab.until("the prepare request", |lab| Ok(lab.0.window.run(&is_chosen, &[])? == true))?;
     lab.0.window.click("[data-role=kill-after]")?;
     lab.until_text_has("at 104.001ms crash n")?;
     lab.until("a lost message", |lab| Ok(!lab.0.window.find_all(".passage.lost")?.is_empty()))
 }
 
-/// A report that asks all groups raises an alert.
-pub(super) fn alerts(ctx: &mut TestContext<'_>) -> Result<(), String> {
+/// Scans that fan out to every group raise a scatter alert.
+pub(super) fn shows_scatter_alert_and_heat_map(ctx: &mut TestContext<'_>) -> Result<(), String> {
     let lab = lab::open(
         ctx,
         "shards 3 machines, 2 groups, 4 shards\nload 80 keys\ntraffic c: 20/s, 100% scan\nend 3s\n",
@@ -108,7 +108,7 @@ pub(super) fn alerts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.key("End")?;
     lab.wait_for_text("[data-role=alerts]", "alert: scatter ratio 100 %, above 5 %")?;
     lab.wait_for_text(".gauges .fault", "scatter ratio")?;
-    // Cells of the heat map show their operations, and can be looked at closer.
+    // Selecting heat map cells lists their operations, and Enter zooms in.
     lab.key_on("[data-role=heat-frame]", "ArrowRight")?;
     for key in
         ["ArrowDown", "Shift+ArrowDown", "Shift+ArrowRight", "Shift+ArrowRight", "Shift+ArrowRight"]
@@ -120,7 +120,7 @@ pub(super) fn alerts(ctx: &mut TestContext<'_>) -> Result<(), String> {
     lab.0.window.key("Enter")?;
     lab.until("two rows", |lab| Ok(lab.0.window.find_all("[data-role=heat] li")?.len() == 2))?;
     lab.0.window.press("[data-role=heat-frame]")?;
-    lab.wait_for_text("[data-role=heat-chosen]", " open")?;
+    lab.wait_for_text("[data-role=heat-chosen]", " in flight")?;
     let lab::LabPage(ctx) = lab;
     accessibility::audit(ctx)
 }

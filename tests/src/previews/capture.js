@@ -4,7 +4,7 @@
 const CARD_SIZE = [392, 207];
 const HERO_SIZES = { wide: [650, 620], narrow: [358, 390] };
 
-/** Elements that add nothing to a still. The live hero defines the hatch pattern for all cards. */
+/** Elements that add nothing to a static preview. The live hero defines the hatch pattern for all cards. */
 const UNUSED = `canvas, title, defs:has(#hatch), .hidden-words, .node-halo, [class$="-reach"], .survey-ground,
   path:not([d]), path[d=""]`;
 

@@ -33,7 +33,7 @@ impl ProgressDeadline {
             return None;
         }
         self.last_poll = now;
-        // No answer is no progress either: the browser may be gone.
+        // An unresponsive page counts as idle: the browser may have crashed.
         if let Some(state) = fingerprint().filter(|state| self.state.as_ref() != Some(state)) {
             self.state = Some(state);
             self.last_change = now;
@@ -47,7 +47,7 @@ impl ProgressDeadline {
 mod tests {
     use super::*;
 
-    /// After how many seconds a wait ends for a page with that state in each second, and why.
+    /// Simulates a wait, given each second's fingerprint. Returns the expiry second and reason.
     fn wait(state: impl Fn(u64) -> Option<String>) -> (u64, String) {
         let started = Instant::now();
         let mut deadline = ProgressDeadline::new(started);
@@ -62,7 +62,7 @@ mod tests {
     fn progress_extends_idle_timeout() {
         let (after, why) = wait(|_| Some("the same".to_owned()));
         assert!(after == 31 && why.contains("nothing on the page has changed"), "{after} {why}");
-        // A slow one, with a change in 20 seconds, comes to rest after 100.
+        // A page that changes every 20 s until second 100.
         let (after, _) = wait(|second| Some((second.min(100) / 20).to_string()));
         assert_eq!(after, 130);
     }

@@ -9,7 +9,7 @@ use xtask::browser::Engine;
 
 use super::process::Process;
 
-/// A running driver, and the screen it draws on where it needs one.
+/// A WebDriver server, plus an Xvfb display for WebKit.
 #[derive(Debug)]
 pub(super) struct Driver {
     port: u16,
@@ -48,10 +48,10 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
             screen = Some(process);
             command.arg(format!("--port={port}"));
             command.env("DISPLAY", display);
-            // WebKitGTK 2.50 on x86-64 now and then overwrites the locals of any large wasm function when a compiler
-            // thread interrupts it: see docs/limitations.md. All its compilers still run, but the page waits for them.
+            // Concurrent JIT in WebKitGTK 2.50 on x86-64 can corrupt the locals of large wasm
+            // functions (see docs/limitations.md).
             command.env("JSC_useConcurrentJIT", "false");
-            // Without a graphics card its compositor runs on Mesa's software driver, in which it has crashed with its page.
+            // Without a GPU, compositing can crash in Mesa's software renderer.
             command.env("WEBKIT_DISABLE_COMPOSITING_MODE", "1");
             command.env_remove("WAYLAND_DISPLAY").env("GDK_BACKEND", "x11");
         }
@@ -60,7 +60,7 @@ pub(super) fn start(engine: Engine) -> Result<(Driver, Value), String> {
     Ok((Driver { port, process, _screen: screen }, installed.capabilities()))
 }
 
-/// A port that nobody used a moment ago.
+/// Asks the OS for an unused port. Another process may take it before the driver binds it.
 fn free_port() -> Result<u16, String> {
     let listener = TcpListener::bind(("127.0.0.1", 0)).map_err(|error| error.to_string())?;
     Ok(listener.local_addr().map_err(|error| error.to_string())?.port())

@@ -36,31 +36,31 @@ const PAGE_FINGERPRINT: &str = "let hash = 0x811c9dc5;
 /// timer if nothing renders.
 const IS_STABLE: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
-    const frame = () => new Promise(go => { requestAnimationFrame(go); setTimeout(go, 100); });
-    const place = () => {
+    const frame = () => new Promise(resolve => { requestAnimationFrame(resolve); setTimeout(resolve, 100); });
+    const bounds = () => {
         const it = document.querySelector(arguments[0])?.getBoundingClientRect();
         return it && [it.x, it.y, it.width, it.height].join(' ');
     };
-    const before = place();
+    const before = bounds();
     await frame();
     await frame();
-    return before !== undefined && before === place();";
+    return before !== undefined && before === bounds();";
 
 const SCROLL_TO_CENTER: &str =
     "document.querySelector(arguments[0])?.scrollIntoView({ block: 'center' })";
 
 /// Records whether the next click reaches an element. Drivers report success even if a layout
 /// shift has moved it away, which is common in WebKit because it has no scroll anchoring.
-const TRACK_CLICK: &str = "const aim = document.querySelector(arguments[0]);
-    window.pressMissed = aim !== null;
+const TRACK_CLICK: &str = "const intended = document.querySelector(arguments[0]);
+    window.pressMissed = intended !== null;
     const id = window.pressId = (window.pressId || 0) + 1;
-    const see = event => {
+    const onEvent = event => {
         const { type, target } = event;
         if (id !== window.pressId) return;
-        const hit = aim.contains(target) || target.localName === 'select' && target.contains(aim);
+        const hit = intended.contains(target) || target.localName === 'select' && target.contains(intended);
         if (type !== 'mouseup') window.pressMissed &&= !hit;
         // A button that moves between press and release is not activated.
-        else if (!hit && aim.isConnected && aim.matches('button, a, summary')) window.pressMissed = true;
+        else if (!hit && intended.isConnected && intended.matches('button, a, summary')) window.pressMissed = true;
         // A stray click must not activate the control that has moved under the pointer.
         if (type === 'click' && window.pressMissed) {
             event.preventDefault();
@@ -68,19 +68,19 @@ const TRACK_CLICK: &str = "const aim = document.querySelector(arguments[0]);
         }
     };
     for (const kind of ['pointerdown', 'mousedown', 'mouseup', 'click', 'change'])
-        addEventListener(kind, see, { capture: true });";
+        addEventListener(kind, onEvent, { capture: true });";
 
 /// Whether the tracked click missed, after a grace period. False after navigation.
-const CLICK_MISSED: &str = "for (let turn = 0; turn < 20 && window.pressMissed; turn++)
-        await new Promise(go => setTimeout(go, 50));
+const CLICK_MISSED: &str = "for (let poll = 0; poll < 20 && window.pressMissed; poll++)
+        await new Promise(resolve => setTimeout(resolve, 50));
     // Disarms the listeners.
     window.pressId++;
     return window.pressMissed === true;";
 
-/// The key under which WebDriver hands out elements.
+/// The W3C web element identifier key.
 const ELEMENT: &str = "element-6066-11e4-a52e-4f735466cecf";
 
-/// One open window of one engine; closed, with its driver, when dropped.
+/// A browser session. Dropping it closes the browser and its driver.
 #[derive(Debug)]
 pub struct Window {
     pub engine: Engine,
@@ -138,7 +138,7 @@ impl Window {
         let is_script_error = |error: &String| error.contains("javascript error");
         match self.run_once(script, arguments) {
             Err(error) if is_script_error(&error) => {
-                self.wait("a script to run through", || self.run_once(script, arguments).map(Some))
+                self.wait("the script to succeed", || self.run_once(script, arguments).map(Some))
             }
             answer => answer,
         }
@@ -163,7 +163,7 @@ impl Window {
         }
     }
 
-    /// All elements that a CSS selector names, at this moment.
+    /// Returns the elements that match `selector`, without waiting.
     pub fn find_all(&self, selector: &str) -> Result<Vec<Element>, String> {
         let body = json!({ "using": "css selector", "value": selector });
         let found = self.post("/elements", &body)?;
@@ -171,14 +171,14 @@ impl Window {
         Ok(ids.map(|id| Element(id.to_owned())).collect())
     }
 
-    /// Waits for the first element that a CSS selector names.
+    /// Waits for the first element that matches `selector`.
     pub fn find(&self, selector: &str) -> Result<Element, String> {
         self.wait(&format!("an element {selector}"), || {
             Ok(self.find_all(selector)?.into_iter().next())
         })
     }
 
-    /// Clicks on the first element that a CSS selector names.
+    /// Clicks on the first element that matches `selector`.
     pub fn click(&self, selector: &str) -> Result<(), String> {
         self.wait(&format!("a click on {selector}"), || {
             let Some(Element(id)) = self.find_all(selector)?.into_iter().next() else {
@@ -206,7 +206,7 @@ impl Window {
         Ok(text.as_str().unwrap_or_default().to_owned())
     }
 
-    /// Presses and releases one key wherever the focus is; special keys by name, `Control+z` held.
+    /// Sends a key or a chord, such as `Enter` or `Control+z`, to the focused element.
     pub fn key(&self, chord: &str) -> Result<(), String> {
         let keys: Vec<String> = key::chord(chord);
         let down = keys.iter().map(|key| json!({ "type": "keyDown", "value": key }));
@@ -226,7 +226,7 @@ impl Window {
         self.post("/actions", &json!({ "actions": [source] })).map(drop)
     }
 
-    /// Moves the mouse over the first element that a CSS selector names.
+    /// Moves the mouse over the first element that matches `selector`.
     pub fn hover(&self, selector: &str) -> Result<(), String> {
         let Element(id) = self.find(selector)?;
         let origin = json!({ ELEMENT: id });
@@ -236,8 +236,8 @@ impl Window {
         self.post("/actions", &json!({ "actions": [mouse] })).map(drop)
     }
 
-    /// Presses the mouse in the middle of the first element that a CSS selector names, whatever
-    /// lies over it: for marks on a drawing, where a click by name is refused as covered.
+    /// Clicks at the centre of the first match, even if it is obscured. Use this for overlapping
+    /// SVG shapes, where WebDriver rejects an element click.
     pub fn press(&self, selector: &str) -> Result<(), String> {
         let Element(id) = self.find(selector)?;
         let origin = json!({ ELEMENT: id });
@@ -285,7 +285,7 @@ impl Window {
                 Err(error) => last_error = format!(" ({error})"),
             }
             if let Some(why) = deadline.check_expired(Instant::now(), || self.fingerprint()) {
-                return Err(format!("waited in vain for {what}{last_error}: {why}"));
+                return Err(format!("timed out waiting for {what}{last_error}: {why}"));
             }
             std::thread::sleep(Duration::from_millis(60));
         }
@@ -336,7 +336,7 @@ impl Window {
         entries.map(line).collect()
     }
 
-    /// A command of the Chrome DevTools Protocol; only Chromium knows them.
+    /// Sends a Chrome DevTools Protocol command (Chromium only).
     pub fn devtools(&self, command: &str, parameters: &Value) -> Result<Value, String> {
         self.post("/goog/cdp/execute", &json!({ "cmd": command, "params": parameters }))
     }
@@ -369,12 +369,12 @@ impl Window {
 
 impl Drop for Window {
     fn drop(&mut self) {
-        // Ends the browser; the driver, if it hangs, is ended by its own guard just after.
+        // Closes the browser. The driver process is terminated by its own `Drop`.
         drop(call(&agent(Duration::from_secs(10)), "DELETE", &self.session, &Value::Null));
     }
 }
 
 fn decode_base64(answer: &Value) -> Result<Vec<u8>, String> {
-    let text = answer.as_str().ok_or("the browser sent no picture")?;
-    BASE64_STANDARD.decode(text).map_err(|error| format!("what the browser sent: {error}"))
+    let text = answer.as_str().ok_or("expected a base64 string from the browser")?;
+    BASE64_STANDARD.decode(text).map_err(|error| format!("invalid base64 from the browser: {error}"))
 }

@@ -13,7 +13,7 @@ pub(super) fn agent(timeout: Duration) -> Agent {
     config.timeout_global(Some(timeout)).build().into()
 }
 
-/// Waits until a driver that has just been started answers, as long as it runs.
+/// Polls a new driver until it responds, exits or times out.
 pub(super) fn await_driver(
     agent: &Agent,
     address: &str,

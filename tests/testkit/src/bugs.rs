@@ -15,6 +15,8 @@ use crate::{assert_holds, open, run_headless, scale};
 
 /// Number of seeds searched for a replacement when a pinned seed stops failing.
 const SEARCH_SEEDS: u64 = 200;
+/// Size to which a failing random fault schedule must shrink.
+const MAX_SHRUNK_STATEMENTS: usize = 28;
 
 /// Marks a case whose configuration is only accepted while the bug is enabled.
 const REJECTED_MARKER: &str = "# Rejected without the bug.";
@@ -45,7 +47,7 @@ fn assert_fails_with_bug(labs: Registry, ScenarioFile { name, text }: &ScenarioF
     let fails = |seed: &u64| first_violation(labs, &session.text_with_seed(*seed)).is_some();
     match (1..=SEARCH_SEEDS).find(fails) {
         Some(seed) => panic!("tests/bugs/{name}.lab no longer fails; pin `seed {seed}` instead"),
-        None => panic!("tests/bugs/{name}.lab fails with none of {SEARCH_SEEDS} seeds"),
+        None => panic!("tests/bugs/{name}.lab passes with all {SEARCH_SEEDS} seeds"),
     }
 }
 
@@ -71,13 +73,13 @@ fn first_violation(labs: Registry, scenario: &str) -> Option<String> {
 /// Asserts that a failing scenario shrinks to at most `max_statements` and still fails.
 pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
     let violation = |text: &str| {
-        first_violation(labs, text).unwrap_or_else(|| panic!("nothing fails in\n{text}"))
+        first_violation(labs, text).unwrap_or_else(|| panic!("expected a violation in\n{text}"))
     };
     let mut shrink = Shrinker::new(labs, scenario, &violation(scenario));
     let before = shrink.remaining_statements();
     while !shrink.step() {}
     let (after, text) = (shrink.remaining_statements(), shrink.text());
-    assert!(after <= max_statements && after < before, "{before} to {after} statements:\n{text}");
+    assert!(after <= max_statements && after < before, "shrank only from {before} to {after} statements:\n{text}");
     violation(&text);
 }
 
@@ -87,6 +89,6 @@ pub fn assert_shrinks(labs: Registry, scenario: &str, max_statements: usize) {
 pub fn assert_shrinks_when_soaking(labs: Registry, scenario: &str) {
     println!("failing scenario:\n{scenario}---");
     if scale::is_soak() {
-        assert_shrinks(labs, scenario, 28);
+        assert_shrinks(labs, scenario, MAX_SHRUNK_STATEMENTS);
     }
 }

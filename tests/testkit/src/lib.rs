@@ -10,6 +10,9 @@ use shardlab_runtime::lab::Registry;
 use shardlab_runtime::session::{EventView, Session};
 pub use shardlab_test_scale::{self as scale, report_skipped};
 
+/// Events simulated per call to `Session::compute`.
+const EVENT_BATCH: u32 = 100_000;
+
 /// Opens a scenario, which may have warnings but no errors.
 #[track_caller]
 pub fn open(labs: Registry, scenario: &str) -> Session {
@@ -26,7 +29,7 @@ pub fn open(labs: Registry, scenario: &str) -> Session {
 #[track_caller]
 pub fn run(labs: Registry, scenario: &str) -> Session {
     let mut session = open(labs, scenario);
-    while !session.compute(100_000) {}
+    while !session.compute(EVENT_BATCH) {}
     session
 }
 

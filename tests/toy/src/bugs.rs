@@ -8,4 +8,4 @@ pub enum Bug {
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] =
-    &[(Bug::DoubleToken, "double-token", "a node hands the token on and keeps it")];
+    &[(Bug::DoubleToken, "double-token", "a node keeps the token after passing it")];

@@ -66,8 +66,8 @@ impl Setup for Spec {
     }
 
     fn parse_command(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, Duration)> {
-        let nodes = reader.names("who keeps the token, such as n2")?;
-        Ok((nodes, reader.duration("how long it keeps the token")?))
+        let nodes = reader.names("a node name")?;
+        Ok((nodes, reader.duration("a hold time")?))
     }
 
     fn command_request(

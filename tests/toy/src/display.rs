@@ -9,14 +9,14 @@ use shardlab_base::{NodeId, NodeTable};
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     match message {
-        Message::Token(seq) => format!("token: pass {seq}"),
+        Message::Token(seq) => format!("token, sequence number {seq}"),
     }
 }
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Pass => "hand the token on",
+        Timer::Pass => "pass the token",
     }
 }
 
@@ -30,8 +30,8 @@ pub fn request(request: &Request) -> String {
 #[must_use]
 pub fn event(event: &TokenEvent, nodes: &NodeTable) -> EventDescription {
     let (kind, text) = match event {
-        TokenEvent::Acquired(seq) => ("took", format!("has the token, by pass {seq}")),
-        TokenEvent::Passed(to) => ("passed", format!("hands the token to {}", nodes.name(*to))),
+        TokenEvent::Acquired(seq) => ("acquired", format!("acquires the token with sequence number {seq}")),
+        TokenEvent::Passed(to) => ("passed", format!("passes the token to {}", nodes.name(*to))),
     };
     EventDescription::new(TimelineLane::Protocol, kind, text)
 }

@@ -7,13 +7,13 @@ use alloc::vec::Vec;
 use shardlab_base::NodeTable;
 
 fn describe_token(has_token: bool) -> String {
-    String::from(if has_token { "the token" } else { "nothing" })
+    String::from(if has_token { "holds the token" } else { "no token" })
 }
 
 /// Label-value pairs for the node inspector.
 #[must_use]
 pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
-    Vec::from([(String::from("Has"), describe_token(process.has_token()))])
+    Vec::from([(String::from("State"), describe_token(process.has_token()))])
 }
 
 #[must_use]

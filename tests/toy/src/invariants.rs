@@ -63,12 +63,12 @@ impl Invariant<Process> for TokenInvariant {
     }
 
     fn vacuous_reason(self, input: TokenCheckInput<'_>) -> Option<&'static str> {
-        (input.metrics.passes == 0).then_some("the token was never handed on")
+        (input.metrics.passes == 0).then_some("the token was never passed")
     }
 
     fn describe(self, inputs: &[TokenCheckInput<'_>], _: &NodeTable) -> String {
         let max_holders = inputs.iter().map(|input| input.monitor.max_holders).max().unwrap_or(0);
-        format!("{max_holders} at once")
+        format!("peak token holders: {max_holders}")
     }
 
     fn evidence(self, inputs: &[TokenCheckInput<'_>]) -> Vec<u32> {

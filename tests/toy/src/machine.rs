@@ -6,6 +6,9 @@ use shardlab_base::{Duration, NodeId, Rng};
 use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};
 
+/// Modeled size of the token, on disk and on the wire.
+const TOKEN_BYTES: u64 = 16;
+
 #[derive(Clone, Copy, Debug)]
 pub struct Config {
     pub successor: NodeId,
@@ -109,15 +112,15 @@ impl Machine for Process {
     }
 
     fn disk_bytes(_: &TokenState) -> u64 {
-        16
+        TOKEN_BYTES
     }
 
     fn message_bytes(_: &Message) -> u64 {
-        16
+        TOKEN_BYTES
     }
 
     fn write_bytes(_: &TokenState) -> u64 {
-        16
+        TOKEN_BYTES
     }
 }
 

@@ -9,7 +9,7 @@ pub enum Message {
     Token(u64),
 }
 
-tagged!(Message { 0 Token(a) });
+tagged!(Message { 0 Token(seq) });
 
 impl Message {
     #[must_use]
@@ -35,7 +35,7 @@ pub enum Request {
     Hold(Duration),
 }
 
-tagged!(Request { 0 Hold(a) });
+tagged!(Request { 0 Hold(duration) });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
@@ -52,4 +52,4 @@ pub enum TokenEvent {
     Passed(NodeId),
 }
 
-tagged!(TokenEvent { 0 Acquired(a), 1 Passed(a) });
+tagged!(TokenEvent { 0 Acquired(seq), 1 Passed(successor) });

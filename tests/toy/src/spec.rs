@@ -20,15 +20,15 @@ impl Spec {
         nodes: &mut u32,
     ) -> ParseResult<()> {
         if reader.accept("every") {
-            self.hold_time = reader.duration("how long a node keeps the token")?;
+            self.hold_time = reader.duration("a hold time")?;
             if self.hold_time < MIN_HOLD_TIME {
-                return reader.fail("A node keeps the token for at least 1ms.".into());
+                return reader.fail("the hold time must be at least 1ms".into());
             }
             return Ok(());
         }
-        let count = reader.count("how many nodes there are", 2, MAX_NODES)? as u32;
+        let count = reader.count("a node count", 2, MAX_NODES)? as u32;
         if !reader.accept("nodes") {
-            return reader.fail("Here should be: nodes, as in 3 nodes, or every 100ms.".into());
+            return reader.expected_next("`nodes`");
         }
         *nodes = count;
         Ok(())

@@ -43,11 +43,11 @@ fn keywords_are_completed() {
 fn keywords_are_in_the_reference_with_valid_examples() {
     for (keyword, title) in [
         ("toy", "Clusters"),
-        ("double-token", "Known mistakes"),
-        ("passed", "What `when` waits for"),
-        ("hold", "What one kind of cluster understands"),
-        ("one-token", "Laws"),
-        ("passes", "Measures"),
+        ("double-token", "Planted bugs"),
+        ("passed", "Trigger events"),
+        ("hold", "Lab-specific commands"),
+        ("one-token", "Invariants"),
+        ("passes", "Metrics"),
     ] {
         let section =
             search_reference(LABS, keyword).into_iter().find(|it| it.title == title).expect(title);
@@ -72,11 +72,11 @@ fn invalid_statements_are_reported() {
         ("toy 0 nodes", "2 to"),
         ("toy 3 apples", "nodes"),
         ("toy 3 nodes, every 0ms", "1ms"),
-        ("toy 3 nodes, every", "missing"),
-        ("at 1s toy 3 nodes", "set up"),
-        ("toy 3 nodes\nat 1s hold", "who keeps"),
-        ("toy 3 nodes\nat 1s hold n2 x", "how long"),
-        ("ring 3 nodes\nat 1s hold n2 1s", "understand this"),
+        ("toy 3 nodes, every", "found end of line"),
+        ("at 1s toy 3 nodes", "is a declaration"),
+        ("toy 3 nodes\nat 1s hold", "expected a node name"),
+        ("toy 3 nodes\nat 1s hold n2 x", "a hold time"),
+        ("ring 3 nodes\nat 1s hold n2 1s", "this command requires a"),
     ] {
         let diagnostics = Session::open(LABS, text).diagnostics();
         assert!(
@@ -91,25 +91,25 @@ fn events_metrics_and_node_state_are_reported() {
     let session = run(THREE_NODES);
     assert_eq!(session.hash(), run(THREE_NODES).hash());
     let passes = events(&session, "passed");
-    assert_eq!((&*passes[0].node_name, &*passes[0].text), ("n1", "hands the token to n2"));
-    assert_eq!((&*passes[1].node_name, &*passes[1].text), ("n2", "hands the token to n3"));
+    assert_eq!((&*passes[0].node_name, &*passes[0].text), ("n1", "passes the token to n2"));
+    assert_eq!((&*passes[1].node_name, &*passes[1].text), ("n2", "passes the token to n3"));
     assert!(events(&session, "sent").iter().any(|it| it.text.contains("token")));
     assert!((5..=9).contains(&passes.len()), "a pass takes a little over 100 ms");
     let count = passes.len().to_string();
     assert!(session.final_metrics().iter().any(|it| it.name == "passes" && it.formatted == count));
     let nodes = session.snapshot().nodes;
-    assert!(nodes[0].state.contains(&("Has".into(), "the token".into())));
-    assert!(nodes[1].state.contains(&("Has".into(), "nothing".into())));
+    assert!(nodes[0].state.contains(&("State".into(), "holds the token".into())));
+    assert!(nodes[1].state.contains(&("State".into(), "no token".into())));
 }
 
 #[test]
 fn invariant_holds_only_when_exercised() {
     let verdict = &run(THREE_NODES).verdicts()[0];
     assert_eq!((verdict.holds, verdict.basis), (Some(true), VerdictBasis::Measured));
-    assert_eq!(verdict.measured, "1 at once");
+    assert_eq!(verdict.measured, "peak token holders: 1");
     let verdict = &run(&THREE_NODES.replace("1s", "50ms")).verdicts()[0];
     assert_eq!(verdict.holds, Some(false));
-    assert!(verdict.reason.contains("the token was never handed on"));
+    assert!(verdict.reason.contains("the token was never passed"));
 }
 
 #[test]
@@ -117,8 +117,8 @@ fn planted_bug_is_caught() {
     let session = run(&format!("bug double-token\n{THREE_NODES}"));
     let verdict = &session.verdicts()[0];
     assert_eq!((verdict.holds, verdict.basis), (Some(false), VerdictBasis::Measured));
-    assert_ne!(verdict.measured, "1 at once");
-    assert_eq!(session.events(verdict.evidence[0], 1)[0].kind, "took");
+    assert_ne!(verdict.measured, "peak token holders: 1");
+    assert_eq!(session.events(verdict.evidence[0], 1)[0].kind, "acquired");
 }
 
 #[test]
@@ -142,8 +142,8 @@ fn lab_command_reaches_its_node() {
 
 #[test]
 fn lab_event_fires_a_trigger() {
-    let session = run("toy 3 nodes\nwhen n2 passed say \"Now n2.\"\nend 1s");
-    assert!(events(&session, "said")[0].text.contains("Now n2."));
+    let session = run("toy 3 nodes\nwhen n2 passed caption \"Now n2.\"\nend 1s");
+    assert!(events(&session, "caption")[0].text.contains("Now n2."));
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub fn to_js<T: Serialize>(value: &T) -> Result<JsValue, JsValue> {
 /// JavaScript may pass any value; a non-string must throw rather than trap.
 fn require_string(text: &JsValue) -> Result<String, JsValue> {
     let type_error =
-        || TypeError::new("A scenario is a text: a string, such as \"ring 4 nodes\".").into();
+        || TypeError::new("expected a scenario string, such as \"ring 4 nodes\"").into();
     text.as_string().ok_or_else(type_error)
 }
 
@@ -60,7 +60,7 @@ pub fn sweep(labs: Registry, text: &JsValue, from: f64, to: f64) -> Result<JsVal
         |number: f64| number.fract() == 0.0 && (0.0..=f64::from(u32::MAX)).contains(&number);
     if !is_seed(from) || !is_seed(to) || to < from || to - from > f64::from(MAX_SWEEP_SEEDS) {
         let message = format!(
-            "Seeds are whole numbers from one up to another, at most {MAX_SWEEP_SEEDS} of them."
+            "expected integer seeds with 0 <= from <= to < 2^32, at most {MAX_SWEEP_SEEDS} apart"
         );
         return Err(RangeError::new(&message).into());
     }

@@ -6,23 +6,30 @@ use shardlab_runtime::session::{self, Session};
 /// The outcome of one expectation.
 #[derive(Clone, Debug, Serialize)]
 pub struct Verdict {
+    /// The expectation as written in the scenario.
     text: String,
+    /// `None` if the run ended before the expectation was decided.
     holds: Option<bool>,
+    /// The run never exercised the invariant.
     untested: bool,
     measured: String,
     reason: String,
+    /// Simulated time of the decision.
     at_us: Option<u64>,
 }
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Metric {
     name: String,
-    shown: String,
+    #[serde(rename = "shown")]
+    formatted: String,
+    /// In millionths of the metric's unit.
     value: i64,
-    meaning: &'static str,
+    #[serde(rename = "meaning")]
+    description: &'static str,
 }
 
-/// An error or, if `mild`, a warning about a scenario.
+/// An error or warning about a scenario.
 #[derive(Clone, Debug, Serialize)]
 pub struct Diagnostic {
     line: u32,
@@ -30,6 +37,7 @@ pub struct Diagnostic {
     end: u32,
     message: String,
     suggestion: Option<String>,
+    #[serde(rename = "mild")]
     mild: bool,
 }
 
@@ -38,6 +46,7 @@ pub struct Diagnostic {
 pub struct Parsed {
     title: String,
     summary: String,
+    #[serde(rename = "printed")]
     printed: String,
     diagnostics: Vec<Diagnostic>,
     link: String,
@@ -55,6 +64,7 @@ pub struct Report {
     verdicts: Vec<Verdict>,
     metrics: Vec<Metric>,
     diagnostics: Vec<Diagnostic>,
+    #[serde(rename = "remarks")]
     remarks: Vec<Diagnostic>,
 }
 
@@ -65,8 +75,10 @@ pub struct SeedReport {
     /// Whether every expectation held.
     pub holds: bool,
     /// The failed expectations, each with the measured value.
+    #[serde(rename = "failed")]
     pub failed: Vec<String>,
     /// The failed expectations as written in the scenario.
+    #[serde(rename = "broken")]
     pub broken: Vec<String>,
     /// The number of undecided expectations.
     pub undecided: u32,
@@ -132,9 +144,9 @@ impl Report {
                 .into_iter()
                 .map(|item| Metric {
                     name: item.name,
-                    shown: item.formatted,
+                    formatted: item.formatted,
                     value: item.value,
-                    meaning: item.description,
+                    description: item.description,
                 })
                 .collect(),
             diagnostics: diagnostics(session),

@@ -41,8 +41,8 @@ enum Route {
 }
 
 impl Route {
-    fn of(address: &UrlState) -> Self {
-        match address.link.as_str() {
+    fn of(url_state: &UrlState) -> Self {
+        match url_state.link.as_str() {
             "" => Self::Start,
             url::CHOOSE_KEY_ROUTE => Self::ChooseKey,
             _ => Self::Lab,
@@ -64,8 +64,8 @@ pub fn App(
     provide_context(start_page_labs);
     provide_context(OpenHistoryImport(RwSignal::new(false)));
     // Changes only when the user navigates: history calls do not fire `hashchange`.
-    let (address, set_address) = signal(url::current());
-    let route = Memo::new(move |_| address.with(Route::of));
+    let (url_state, set_url_state) = signal(url::current());
+    let route = Memo::new(move |_| url_state.with(Route::of));
     let search = RwSignal::new(String::new());
     let gallery_scroll = StoredValue::new(None::<f64>);
     let _ = use_event_listener(window(), ev::hashchange, move |_| {
@@ -75,7 +75,7 @@ pub fn App(
             (Route::Lab, Route::Start) => reload_if_memory_is_large(),
             _ => {}
         }
-        set_address.set(next);
+        set_url_state.set(next);
     });
     move || match route.get() {
         Route::Start => {
@@ -85,16 +85,16 @@ pub fn App(
             if let Some(y) = scroll {
                 request_animation_frame(move || scroll_to(y, SCROLL_RETRIES));
             }
-            EitherOf4::A(view! { <Gallery returning=scroll.is_some() search=search /> })
+            EitherOf4::A(view! { <Gallery is_return_visit=scroll.is_some() search=search /> })
         }
         Route::ChooseKey => {
-            document().set_title("Which shard key? · Shardlab");
+            document().set_title("Shard key advisor · Shardlab");
             scroll_to(0.0, 0);
             EitherOf4::B(view! { <ShardKeyAdvisor /> })
         }
         Route::Lab => match all_labs.get() {
             Some(labs) => {
-                EitherOf4::C(view! { <Provider value=labs><LabRoute address=address /></Provider> })
+                EitherOf4::C(view! { <Provider value=labs><LabRoute url_state=url_state /></Provider> })
             }
             None => EitherOf4::D(loading.run()),
         },
@@ -103,20 +103,20 @@ pub fn App(
 
 /// Mounts a fresh lab page for each scenario that the user navigates to.
 #[component]
-fn LabRoute(address: ReadSignal<UrlState>) -> impl IntoView {
+fn LabRoute(url_state: ReadSignal<UrlState>) -> impl IntoView {
     let generation = RwSignal::new(0_u32);
     let reopen = Callback::new(move |()| generation.update(|count| *count += 1));
     view! {
         <For each=move || [generation.get()] key=|generation| *generation let(_)>
-            <OpenScenario address=address on_other_scenario=reopen />
+            <OpenScenario url_state=url_state on_other_scenario=reopen />
         </For>
     }
 }
 
 /// Owns the player of one scenario and keeps it in step with the URL, in both directions.
 #[component]
-fn OpenScenario(address: ReadSignal<UrlState>, on_other_scenario: Callback<()>) -> impl IntoView {
-    let initial = address.get_untracked();
+fn OpenScenario(url_state: ReadSignal<UrlState>, on_other_scenario: Callback<()>) -> impl IntoView {
+    let initial = url_state.get_untracked();
     let embed = initial.embed;
     let (text, notice) = resolve(&initial.link);
     let started = wall_clock_ms();
@@ -133,42 +133,42 @@ fn OpenScenario(address: ReadSignal<UrlState>, on_other_scenario: Callback<()>) 
     });
 
     let synced_link = StoredValue::new(initial.link);
-    let navigate = move |address: &UrlState| {
-        if Route::of(address) != Route::Lab {
+    let navigate = move |url_state: &UrlState| {
+        if Route::of(url_state) != Route::Lab {
             return;
         }
-        let (text, notice) = resolve(&address.link);
-        if address.embed == embed
+        let (text, notice) = resolve(&url_state.link);
+        if url_state.embed == embed
             && notice.is_none()
             && same_scenario(&player.text.read_untracked(), &text)
         {
-            restore(player, &text, address);
-            synced_link.set_value(address.link.clone());
+            restore(player, &text, url_state);
+            synced_link.set_value(url_state.link.clone());
         } else {
             on_other_scenario.run(());
         }
     };
-    Effect::watch(move || address.get(), move |address, _, _| navigate(address), false);
+    Effect::watch(move || url_state.get(), move |url_state, _, _| navigate(url_state), false);
     use_interval_fn(move || write_url(&lab::address_of(player, embed), synced_link), URL_SYNC_MS);
 
     view! {
         <Show when=move || ready.get() fallback=|| view! { <main class="shell-body"><p role="status">"Opening the lab …"</p></main> }>
-            <Lab player=player told=notice.clone() embed=embed />
+            <Lab player=player initial_notice=notice.clone() embed=embed />
         </Show>
     }
 }
 
 /// Applies a history entry of the open scenario: its text, time and selection.
-fn restore(player: Player, text: &str, address: &UrlState) {
+fn restore(player: Player, text: &str, url_state: &UrlState) {
     if player.text.get_untracked() != text {
         player.edit(text);
     }
     player.pause();
-    player.seek(address.at.unwrap_or(0));
-    player.selection.set(address.selection.clone());
+    player.seek(url_state.at.unwrap_or(0));
+    player.selection.set(url_state.selection.clone());
     player
         .stage_mode
-        .set(address.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
+        .set(url_state.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
 }
 
 /// Writes the player's state to the URL. Only an edit of the text adds a history entry.
@@ -192,7 +192,7 @@ fn resolve(link: &str) -> (String, Option<Notice>) {
     if let Some(name) = url::gallery_name(link) {
         let text = scenarios::source_of(name);
         let not_found =
-            || format!("The gallery has no scenario “{name}”. Its list is one step back.");
+            || format!("Scenario “{name}” was not found in the gallery.");
         let notice = text.is_empty().then(|| Notice::new(NoticeLevel::Error, not_found()));
         return (text, notice);
     }
@@ -200,9 +200,9 @@ fn resolve(link: &str) -> (String, Option<Notice>) {
         Ok(text) => (text, None),
         Err((recovered, message)) => {
             let hint = if recovered.trim().is_empty() {
-                "Ask whoever sent it for the text, or begin with a scenario of the gallery."
+                "Ask the sender for the scenario source, or open a gallery scenario."
             } else {
-                "What could be read of it stands in the script."
+                "The editor shows the part that could be recovered."
             };
             (recovered, Some(Notice::new(NoticeLevel::Error, format!("{message} {hint}"))))
         }

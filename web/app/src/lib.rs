@@ -8,3 +8,14 @@ pub mod pages;
 pub mod panels;
 
 pub use app::App;
+
+/// Converts the first letter to uppercase.
+fn capitalize(text: &str) -> String {
+    let mut letters = text.chars();
+    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
+}
+
+/// Formats a diagnostic, which is lowercase and has no full stop, as a sentence.
+fn sentence(message: &str) -> String {
+    format!("{}.", capitalize(message.trim_end_matches('.')))
+}

@@ -41,17 +41,17 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
     let many_failed = |one: &RequestStats| one.failed * 100 > one.answered;
     let mut text = match responsive.as_slice() {
         [] if clusters.iter().any(|cluster| cluster.failed > 0) => {
-            "No request was answered.".to_owned()
+            "No request completed.".to_owned()
         }
         [] => String::new(),
         [one] if one.answered < MIN_QUANTILE_SAMPLES => {
-            let were = if one.answered == 1 { "request was" } else { "requests were" };
-            format!("{} {were} answered, within {}.", one.answered, unit::time(one.p99))
+            let were = if one.answered == 1 { "request" } else { "requests" };
+            format!("{} {were} completed within {}.", one.answered, unit::time(one.p99))
         }
         [one] if clusters.len() == 1 && many_failed(one) => {
             let all = one.answered + one.failed;
             format!(
-                "{} % of {} requests were not answered in time; 99 % of the others were within {}, half of them within {}.",
+                "{} % of {} requests failed; the rest had a p99 latency of {} and a median of {}.",
                 unit::significant((one.failed * 1000 / all) as f64 / 10.0),
                 unit::with_commas(all),
                 unit::time(one.p99),
@@ -59,7 +59,7 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
             )
         }
         [one] => format!(
-            "99 % of {} requests were answered within {}, half of them within {}.",
+            "{} requests completed with a p99 latency of {} and a median of {}.",
             unit::with_commas(one.answered),
             unit::time(one.p99),
             unit::time(one.p50),
@@ -73,8 +73,8 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
     };
     let stale_reads = names_with(|cluster| cluster.stale_reads);
     if let ([_], [one]) = (&stale_reads[..], clusters) {
-        let were = if one.stale_reads == 1 { "read was" } else { "reads were" };
-        text += &format!(" {} {were} stale.", unit::with_commas(one.stale_reads));
+        let were = if one.stale_reads == 1 { "read" } else { "reads" };
+        text += &format!(" {} {were} returned stale data.", unit::with_commas(one.stale_reads));
     } else if !stale_reads.is_empty() {
         text += &format!(" Stale reads came from {}.", join_names(&stale_reads));
     }
@@ -83,13 +83,13 @@ pub fn summarize_requests(clusters: &[RequestStats]) -> String {
         matches!(clusters, [one] if one.answered >= MIN_QUANTILE_SAMPLES && many_failed(one));
     if failed > 0 && !responsive.is_empty() && !already_reported {
         let attribution = if clusters.len() > 1 {
-            format!(" by {}", join_names(&names_with(|it| it.failed)))
+            format!(" on {}", join_names(&names_with(|it| it.failed)))
         } else {
             String::new()
         };
-        let were = if failed == 1 { "request was" } else { "requests were" };
+        let were = if failed == 1 { "request" } else { "requests" };
         text +=
-            &format!(" {} {were} not answered in time{attribution}.", unit::with_commas(failed));
+            &format!(" {} {were} failed{attribution}.", unit::with_commas(failed));
     }
     text
 }
@@ -100,10 +100,10 @@ fn summarize_timeouts(responsive: &[&RequestStats]) -> String {
     let (names, times): (Vec<&str>, Vec<f64>) = timeout.unzip();
     let Some(longest) = times.iter().copied().reduce(f64::max) else { return String::new() };
     let attribution =
-        if responsive.len() > 1 { format!(" of {}", join_names(&names)) } else { String::new() };
+        if responsive.len() > 1 { format!(" on {}", join_names(&names)) } else { String::new() };
     let up_to = if times.iter().any(|time| *time < longest) { "up to " } else { "" };
     format!(
-        " The slowest 1 %{attribution} had no answer within the client's timeout of {up_to}{}, and were sent again.",
+        " The slowest 1 %{attribution} exceeded the client timeout of {up_to}{} and were retried.",
         unit::time(longest)
     )
 }
@@ -118,14 +118,16 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
     let (Some(fast), Some(slow)) = (fast, slow) else { return String::new() };
     let ratio = slow.p99 / fast.p99.max(1.0);
     if slow.p99 == 0.0 {
-        return "They answer alike: 99 % of the requests without any wait.".to_owned();
+        return "Latencies are similar: p99 is zero.".to_owned();
     }
     if ratio < SIMILAR_RATIO {
-        return format!("They answer alike: 99 % of the requests within {}.", unit::time(slow.p99));
+        return format!("Latencies are similar: p99 is at most {}.", unit::time(slow.p99));
     }
     if fast.closed_loop && !slow.closed_loop {
         return format!(
-            "A closed loop hides the wait: {} has 99 % of its answers within {}, as its clients ask nothing while they wait. Those of {} go on asking, and see {}, {} times as long.",
+            "Coordinated omission: {} reports a p99 latency of {} because its closed-loop \
+             clients send nothing while they wait. The open-loop clients of {} keep sending and \
+             see {}, {} times as long.",
             fast.name,
             unit::time(fast.p99),
             slow.name,
@@ -134,9 +136,10 @@ fn compare_latency(responsive: &[&RequestStats]) -> String {
         );
     }
     let some_excluded = consistent.len() < responsive.len() && !consistent.is_empty();
-    let among = if some_excluded { " of those that gave no stale read" } else { "" };
+    let among = if some_excluded { " without stale reads" } else { "" };
     format!(
-        "The fastest{among} is {}: 99 % of the answers within {}. The slowest, {}, needs {}, {} times as long.",
+        "The fastest{among} is {}, with a p99 latency of {}. The slowest, {}, takes {}, {} times \
+         as long.",
         fast.name,
         unit::time(fast.p99),
         slow.name,
@@ -159,7 +162,7 @@ pub fn describe_knee(times: &[(String, f64)], parameter: &str) -> Option<String>
         Err(_) => value.to_owned(),
     };
     Some(format!(
-        "99 % of the answers come within {} up to {}; at {} that takes {}.",
+        "The p99 latency stays within {} up to {}; at {} it rises to {}.",
         unit::time(before.1),
         with_unit(&before.0),
         with_unit(value),
@@ -170,7 +173,7 @@ pub fn describe_knee(times: &[(String, f64)], parameter: &str) -> Option<String>
 /// Describes a safety violation that the scenario expects.
 #[must_use]
 pub fn summarize_violation(claim: &str, reason: &str) -> String {
-    format!("Not safe: this run is “{claim}”. {reason}")
+    format!("Safety violation: this run is “{claim}”. {reason}")
 }
 
 /// Describes up to two metrics that appear in expectations and differ between clusters.
@@ -211,9 +214,9 @@ pub fn summarize_expected(
             let ties = |end: &MetricCell| {
                 cells.iter().filter(|it| it.0.formatted == end.formatted).count() - 1
             };
-            let end = |end: &(&MetricCell, &String)| match ties(end.0) {
-                0 => with(end),
-                more => format!("{} ({} and {more} more)", end.0.formatted, end.1),
+            let end = |extreme: &(&MetricCell, &String)| match ties(extreme.0) {
+                0 => with(extreme),
+                more => format!("{} ({} and {more} more)", extreme.0.formatted, extreme.1),
             };
             let is_outlier =
                 |(_, rest): &(_, &(&MetricCell, &String))| ties(rest.0) + 2 == cells.len();
@@ -258,7 +261,7 @@ mod tests {
             cluster("open", 950_000.0, 0, 0),
             closed_loop("closed", 147_000.0),
         ]);
-        assert!(text.starts_with("A closed loop hides the wait: closed has"), "{text}");
+        assert!(text.starts_with("Coordinated omission: closed reports"), "{text}");
         assert!(
             summarize_requests(&[closed_loop("a", 950_000.0), closed_loop("b", 9_000.0)])
                 .starts_with("The fastest is b")
@@ -273,11 +276,11 @@ mod tests {
         };
         assert_eq!(
             summarize_requests(&[late("a")]),
-            "99 % of 1,000 requests were answered within 256 ms, half of them within 1 ms. The slowest 1 % had no answer within \
-             the client's timeout of 250 ms, and were sent again."
+            "1,000 requests completed with a p99 latency of 256 ms and a median of 1 ms. The \
+             slowest 1 % exceeded the client timeout of 250 ms and were retried."
         );
         let text = summarize_requests(&[cluster("a", 9_000.0, 0, 0), late("b")]);
-        assert!(text.contains(" The slowest 1 % of b had no answer"), "{text}");
+        assert!(text.contains(" The slowest 1 % on b exceeded the client timeout"), "{text}");
         assert!(!summarize_requests(&[cluster("a", 256_000.0, 0, 0)]).contains("timeout"));
     }
 
@@ -286,21 +289,23 @@ mod tests {
         let text = summarize_requests(&[cluster("a", 20_000.0, 0, 1)]);
         assert_eq!(
             text,
-            "99 % of 1,000 requests were answered within 20 ms, half of them within 1 ms. 1 request was not answered in time."
+            "1,000 requests completed with a p99 latency of 20 ms and a median of 1 ms. 1 \
+             request failed."
         );
         let lost = RequestStats { failed: 500, ..cluster("a", 20_000.0, 0, 0) };
         assert_eq!(
             summarize_requests(&[lost]),
-            "33.3 % of 1,500 requests were not answered in time; 99 % of the others were within 20 ms, half of them within 1 ms."
+            "33.3 % of 1,500 requests failed; the rest had a p99 latency of 20 ms and a median \
+             of 1 ms."
         );
         assert_eq!(summarize_requests(&[]), "");
         let few = RequestStats { answered: 2, ..cluster("a", 20_000.0, 1, 0) };
         assert_eq!(
             summarize_requests(&[few]),
-            "2 requests were answered, within 20 ms. 1 read was stale."
+            "2 requests completed within 20 ms. 1 read returned stale data."
         );
         let silent = RequestStats { failed: 3, ..RequestStats::default() };
-        assert_eq!(summarize_requests(&[silent]), "No request was answered.");
+        assert_eq!(summarize_requests(&[silent]), "No request completed.");
     }
 
     #[test]
@@ -312,13 +317,14 @@ mod tests {
         ];
         assert_eq!(
             summarize_requests(&clusters),
-            "The fastest of those that gave no stale read is lease: 99 % of the answers within 10 ms. The slowest, log, needs 40 ms, 4 times as \
-             long. Stale reads came from local. 2 requests were not answered in time by local."
+            "The fastest without stale reads is lease, with a p99 latency of 10 ms. The slowest, \
+             log, takes 40 ms, 4 times as long. Stale reads came from local. 2 requests failed \
+             on local."
         );
         let alike = [cluster("a", 10_000.0, 0, 0), cluster("b", 10_100.0, 0, 0)];
         assert_eq!(
             summarize_requests(&alike),
-            "They answer alike: 99 % of the requests within 10.1 ms."
+            "Latencies are similar: p99 is at most 10.1 ms."
         );
     }
 
@@ -327,7 +333,7 @@ mod tests {
         let times = [("100/s", 4e3), ("200/s", 5e3), ("400/s", 90e3)]
             .map(|(at, time)| (at.to_owned(), time));
         let expected =
-            "99 % of the answers come within 5 ms up to 200/s; at 400/s that takes 90 ms.";
+            "The p99 latency stays within 5 ms up to 200/s; at 400/s it rises to 90 ms.";
         assert_eq!(describe_knee(&times, "rate").as_deref(), Some(expected));
         assert_eq!(describe_knee(&times[..2], "rate"), None);
         assert_eq!(describe_knee(&[], "rate"), None);
@@ -336,8 +342,8 @@ mod tests {
     #[test]
     fn violation_includes_reason() {
         assert_eq!(
-            summarize_violation("not fresh", "Two wrote."),
-            "Not safe: this run is “not fresh”. Two wrote."
+            summarize_violation("not linearizable", "A read was stale."),
+            "Safety violation: this run is “not linearizable”. A read was stale."
         );
     }
 

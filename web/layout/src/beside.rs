@@ -51,9 +51,9 @@ pub fn compare_clusters<'m>(
     expected: &[String],
 ) -> (Vec<ComparedMetric>, Vec<ComparedMetric>) {
     let is_expected = |name: &str| expected.iter().any(|one| one == name);
-    let header = |name: &str| spec.primary.iter().find(|one| one.0 == name).map_or("", |one| one.1);
+    let header = |name: &str| spec.primary.iter().find(|(metric, _)| *metric == name).map_or("", |(_, header)| *header);
     let mut primary_names: Vec<&str> = expected.iter().map(String::as_str).collect();
-    primary_names.extend(spec.primary.iter().map(|one| one.0).filter(|name| !is_expected(name)));
+    primary_names.extend(spec.primary.iter().map(|(name, _)| *name).filter(|name| !is_expected(name)));
     let mut compared: Vec<ComparedMetric> = Vec::new();
     for Measurement { name, column, formatted, value, description } in metrics {
         let at = compared.iter().position(|metric| metric.name == name).unwrap_or_else(|| {
@@ -209,6 +209,7 @@ mod tests {
         // Two clusters tie.
         assert_eq!(ranks(1, [(19.0, 21.0), (7.0, 9.0), (7.0, 8.0)].map(Some)), [worst, best, best]);
     }
+    /// Metric name, cluster index, formatted value and raw value.
 
     const METRICS: [(&str, usize, &str, i64); 11] = [
         ("failed", 0, "0", 0),
@@ -219,9 +220,9 @@ mod tests {
         ("throughput", 0, "9 /s", 9),
         ("throughput", 1, "12 /s", 12),
         ("throughput", 2, "11 /s", 11),
-        ("wrong", 0, "0", 0),
-        ("wrong", 1, "0", 0),
-        ("wrong", 2, "0", 0),
+        ("stale-reads", 0, "0", 0),
+        ("stale-reads", 1, "0", 0),
+        ("stale-reads", 2, "0", 0),
     ];
 
     fn measured() -> impl Iterator<Item = Measurement<'static>> {
@@ -250,11 +251,11 @@ mod tests {
         let names = |compared: &[ComparedMetric]| -> Vec<String> {
             compared.iter().map(|metric| metric.name.clone()).collect()
         };
-        assert_eq!(names(&primary), ["throughput", "read-p50", "wrong"]);
+        assert_eq!(names(&primary), ["throughput", "read-p50", "stale-reads"]);
         assert_eq!(names(&rest), ["keys", "failed"]);
         assert_eq!(rest[0].cells[1].formatted, "–");
         assert_eq!(names(&comparison(false).0), ["throughput"]);
-        let expected = ["keys".to_owned(), "wrong".to_owned()];
+        let expected = ["keys".to_owned(), "stale-reads".to_owned()];
         let (primary, _) = compare_clusters(measured(), 3, &REQUEST_COMPARISON, &expected);
         assert_eq!(names(&primary), ["keys", "throughput"]);
     }

@@ -6,7 +6,8 @@ use super::point::format_px;
 use super::timeline::round_step;
 use super::unit;
 
-/// Maps values `low..=high` to pixels `from..=to`, clamping both ways. The pixels may descend.
+/// Maps values `low..=high` to pixels `start_px..=end_px`, clamping in both directions. On a y
+/// axis, `start_px` is greater than `end_px`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Axis {
     pub low: f64,
@@ -201,7 +202,7 @@ impl Plot {
         };
         match self.bands.iter().map(format).collect::<Vec<_>>().join(", ") {
             none if none.is_empty() => description,
-            bands => format!("{description}; expected of a whole run: {bands}"),
+            bands => format!("{description}; expected over the whole run: {bands}"),
         }
     }
 
@@ -360,6 +361,7 @@ pub fn place_scatter_labels(
     (min, right): (f64, f64),
 ) -> Vec<Option<(f64, f64)>> {
     const LABEL_HEIGHT: f64 = 13.0;
+    // Left edge, vertical center and width of each point and each label placed so far.
     let mut taken: Vec<(f64, f64, f64)> = points.iter().map(|(x, y)| (x - 4.0, *y, 8.0)).collect();
     let position = |((x, y), label_width): (&(f64, f64), &f64)| {
         let offsets = [0.0, -7.0, 7.0, -14.0, 14.0, -28.0, 28.0, -42.0, 42.0];
@@ -440,7 +442,7 @@ mod tests {
         };
         assert_eq!(
             plot.legend(),
-            "latency by time; expected of a whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
+            "latency by time; expected over the whole run: a above 800 ms, b below 200 ms, 1 ms to 2 s"
         );
         let y_axis = Axis::fit([1e3, 1e6].into_iter(), true, 200.0, 10.0);
         assert_eq!([0.0, f64::INFINITY].map(|edge| y_axis.to_pixel(edge)), [200.0, 10.0]);
@@ -501,7 +503,7 @@ mod tests {
         let points = [(50.0, 50.0), (52.0, 52.0), (90.0, 50.0)];
         let positions = place_scatter_labels(&points, &[20.0, 20.0, 20.0], (0.0, 100.0));
         assert_eq!(positions[0], Some((58.0, 50.0)));
-        assert_eq!(positions[2], Some((62.0, 36.0)), "the edge leaves it the left side");
+        assert_eq!(positions[2], Some((62.0, 36.0)), "a label near the right edge should go left of its point");
         assert!(positions.iter().flatten().all(|position| position.0 + 20.0 <= 100.0));
         let crowd = vec![(50.0, 50.0); 40];
         assert!(place_scatter_labels(&crowd, &[20.0; 40], (0.0, 100.0)).contains(&None));
@@ -537,7 +539,7 @@ mod tests {
             line([9.0, 1.0, 5.0, 1.0]),
         ];
         let plot = Plot { lines, ..Plot::default() };
-        assert_eq!([0, 1, 2].map(|at| plot.overlap_count(at)), [1, 0, 0], "lines may cross");
+        assert_eq!([0, 1, 2].map(|at| plot.overlap_count(at)), [1, 0, 0], "crossing at one point should not count as overlap");
     }
 
     #[test]
@@ -561,7 +563,7 @@ mod tests {
         assert_eq!(
             table[1..],
             [["0", "1.5", ""], ["1", "", "7"], ["2", "", ""]],
-            "nothing is made up"
+            "missing values should not be interpolated"
         );
         let scatter = Plot {
             x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },

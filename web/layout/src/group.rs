@@ -12,7 +12,7 @@ const LOG_CHROME_HEIGHT: f64 = 54.0;
 const PREFERRED_RING_HEIGHT: f64 = 230.0;
 /// The logs are dropped if they would leave the ring less than this.
 const MIN_RING_HEIGHT: f64 = 130.0;
-/// Space for the leader's crown in a thumbnail.
+/// Space in a thumbnail for the crown icon that marks the leader.
 const CROWN_HEIGHT: f64 = 8.0;
 
 /// Returns the ring and log areas. Logs go below the ring, beside it in a wide and short frame, or
@@ -64,7 +64,7 @@ pub fn fit(frame: Rect, title: f64, count: usize, labels: bool, clients: bool) -
     let show_labels = labels && (width >= 520.0 || count <= 3 && width >= 300.0);
     let label_margin = if show_labels { 92.0 } else { 8.0 };
     let preferred = (width.min(height) * 0.095).clamp(if labels { 11.0 } else { 8.0 }, 24.0);
-    // Leave space for the leader's crown and the timer arcs.
+    // Leave space for the leader's crown and the election timer arcs.
     let radius_y = (height / 2.0 - preferred - 12.0).clamp(12.0, 190.0);
     let radius_x =
         (width / 2.0 - preferred - label_margin).max(18.0).min((radius_y * 1.5).max(120.0));
@@ -149,7 +149,7 @@ pub fn membership_path(center: Point, radii: (f64, f64), members: &[bool]) -> St
     let step = TAU / members.len().max(1) as f64;
     let mut path = String::new();
     let radii = (radii.0.max(6.0), radii.1.max(6.0));
-    for (index, _) in members.iter().enumerate().filter(|(_, members)| **members) {
+    for (index, _) in members.iter().enumerate().filter(|(_, is_member)| **is_member) {
         let next = members[(index + 1) % members.len()];
         let middle = step * index as f64;
         let start = ellipse_point(center, radii, middle - step * 0.3);

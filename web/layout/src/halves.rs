@@ -24,9 +24,15 @@ pub struct ChangeRow {
     pub worse: Option<bool>,
 }
 
-/// Name, unit, accessor, direction of regression and minimum sample size.
-type MetricSpec =
-    (&'static str, &'static str, fn(&PeriodSummary) -> Option<f64>, Option<WorseWhen>, f64);
+struct MetricSpec {
+    name: &'static str,
+    unit_name: &'static str,
+    extract: fn(&PeriodSummary) -> Option<f64>,
+    /// `None` if neither direction is a regression.
+    worse_when: Option<WorseWhen>,
+    /// Operations that each period needs for a change to count as better or worse.
+    min_samples: f64,
+}
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum WorseWhen {
@@ -35,18 +41,12 @@ enum WorseWhen {
 }
 
 const METRICS: [MetricSpec; 6] = [
-    ("answers", "/s", |it| (it.duration > 0.0).then(|| it.answered * 1e6 / it.duration), None, 0.0),
-    ("answered", "%", success_rate, Some(WorseWhen::Lower), 20.0),
-    ("mean latency", "us", |it| it.quantiles.map(|_| it.mean), Some(WorseWhen::Higher), 20.0),
-    ("p50", "us", |it| it.quantiles.map(|quantiles| quantiles[0]), Some(WorseWhen::Higher), 20.0),
-    ("p99", "us", |it| it.quantiles.map(|quantiles| quantiles[1]), Some(WorseWhen::Higher), 100.0),
-    (
-        "p99.9",
-        "us",
-        |it| it.quantiles.map(|quantiles| quantiles[2]),
-        Some(WorseWhen::Higher),
-        1_000.0,
-    ),
+    MetricSpec { name: "throughput", unit_name: "/s", extract: |period| (period.duration > 0.0).then(|| period.answered * 1e6 / period.duration), worse_when: None, min_samples: 0.0 },
+    MetricSpec { name: "success rate", unit_name: "%", extract: success_rate, worse_when: Some(WorseWhen::Lower), min_samples: 20.0 },
+    MetricSpec { name: "mean latency", unit_name: "us", extract: |period| period.quantiles.map(|_| period.mean), worse_when: Some(WorseWhen::Higher), min_samples: 20.0 },
+    MetricSpec { name: "p50", unit_name: "us", extract: |period| period.quantiles.map(|[p50, _, _]| p50), worse_when: Some(WorseWhen::Higher), min_samples: 20.0 },
+    MetricSpec { name: "p99", unit_name: "us", extract: |period| period.quantiles.map(|[_, p99, _]| p99), worse_when: Some(WorseWhen::Higher), min_samples: 100.0 },
+    MetricSpec { name: "p99.9", unit_name: "us", extract: |period| period.quantiles.map(|[_, _, p999]| p999), worse_when: Some(WorseWhen::Higher), min_samples: 1_000.0 },
 ];
 
 fn success_rate(it: &PeriodSummary) -> Option<f64> {
@@ -69,7 +69,7 @@ fn format_change(before: f64, after: f64) -> String {
 /// A change counts as better or worse above 5%, or 0.1 percentage points for the success rate.
 #[must_use]
 pub fn compare(before: &PeriodSummary, after: &PeriodSummary) -> Vec<ChangeRow> {
-    let row = |(name, unit_name, extract, worse, min_samples): &MetricSpec| {
+    let row = |MetricSpec { name, unit_name, extract, worse_when, min_samples }: &MetricSpec| {
         let (old, new) = (extract(before), extract(after));
         let format = |amount: Option<f64>| {
             amount.map_or("–".to_owned(), |it| unit::format_value(it, unit_name))
@@ -77,9 +77,9 @@ pub fn compare(before: &PeriodSummary, after: &PeriodSummary) -> Vec<ChangeRow> 
         let both = old.zip(new);
         let too_few =
             (before.answered + before.failed).min(after.answered + after.failed) < *min_samples;
-        let is_worse = both.zip(*worse).filter(|_| !too_few).and_then(|((old, new), worse)| {
+        let is_worse = both.zip(*worse_when).filter(|_| !too_few).and_then(|((old, new), worse_when)| {
             let tolerance = if *unit_name == "%" { 0.001 } else { old * 0.05 };
-            ((new - old).abs() > tolerance).then_some((new > old) == (worse == WorseWhen::Higher))
+            ((new - old).abs() > tolerance).then_some((new > old) == (worse_when == WorseWhen::Higher))
         });
         ChangeRow {
             name,

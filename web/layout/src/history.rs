@@ -226,10 +226,10 @@ mod tests {
         let layout = lay_out(&bars, 600.0, 30.0);
         let names: Vec<&str> = layout.rows.iter().map(|row| row.client.as_str()).collect();
         assert_eq!(names, ["c2", "c10"]);
-        let [first, second, open, third] = layout.positions[..] else { panic!("four places") };
+        let [first, second, open, third] = layout.positions[..] else { panic!("expected four bars") };
         assert!((second.y - third.y).abs() < 0.1 && (open.y - second.y - LANE_HEIGHT).abs() < 0.1);
         assert!(first.y > open.y && layout.height > first.y + BAR_HEIGHT);
-        assert!((open.x + open.width - 600.0).abs() < 0.1, "what stays open reaches the edge");
+        assert!((open.x + open.width - 600.0).abs() < 0.1, "a pending operation should extend to the right edge");
         // Labels extend to the next bar or to the edge.
         assert_eq!(second.max_chars, ((third.x - second.x - MIN_BAR_OFFSET) / CHAR_WIDTH) as usize);
         assert_eq!(third.max_chars, ((600.0 - third.x) / CHAR_WIDTH) as usize);
@@ -247,9 +247,9 @@ mod tests {
         }
         let overlap = [bar("c", 0, Some(30), None), bar("c", 10, Some(20), None)];
         let [one, other] = lay_out(&overlap, 600.0, 0.0).positions[..] else {
-            panic!("two places")
+            panic!("expected two bars")
         };
-        assert!(one.y < other.y, "two things at once lie in two lanes");
+        assert!(one.y < other.y, "concurrent operations should be in separate lanes");
     }
 
     #[test]
@@ -283,7 +283,7 @@ mod tests {
             );
             points.len()
         };
-        assert_eq!(numbered(2), 3, "two that are close both have theirs");
+        assert_eq!(numbered(2), 3, "two adjacent operations should both show a point");
         assert!((5..20).contains(&numbered(30)));
     }
 

@@ -10,7 +10,8 @@ pub struct TransferMatrix {
 }
 
 impl TransferMatrix {
-    /// Keeps at most `limit` rows and columns, in the given order.
+    /// `pairs` holds (source, destination, count). Keeps at most `limit` rows and columns, sorted
+    /// like the node names in `order`.
     #[must_use]
     pub fn from_pairs(pairs: &[(String, String, u32)], order: &[&str], limit: usize) -> Self {
         let pairs = || pairs.iter().filter(|pair| pair.2 > 0);

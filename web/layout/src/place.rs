@@ -88,7 +88,7 @@ pub fn labels_overlap(nodes: &[NodePosition], radius: f64) -> bool {
     })
 }
 
-/// `stacked` is `None` for a layout without labels.
+/// `stacked` puts labels above and below the nodes instead of beside them; `None` omits labels.
 fn lay_out(frame: Rect, title: f64, angles: &[f64], stacked: Option<bool>) -> RingGeometry {
     let count = angles.len().max(1) as f64;
     let (width, height) = (frame.width, (frame.height - title).max(80.0));
@@ -195,7 +195,7 @@ mod tests {
             }
         }
         // Guards against passing by omitting all labels.
-        assert!(labeled > 30, "{labeled} of 64 have words");
+        assert!(labeled > 30, "only {labeled} of 64 layouts have labels");
     }
 
     #[test]

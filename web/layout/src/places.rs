@@ -10,15 +10,15 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
         ("balance", "max/mean load"),
         ("moved", "keys moved"),
         ("moved-bytes", "data moved"),
-        ("spread", "variation"),
-        ("fan-out", "nodes a query asks"),
+        ("load-cv", "variation"),
+        ("fan-out", "nodes per query"),
         ("unavailable", "unavailable"),
         ("memory", "memory"),
     ],
     curves: [
-        CurveSpec("balance", "max/mean load", "", 1.0),
+        CurveSpec { metric: "balance", title: "max/mean load", unit: "", scale: 1.0 },
         VARIATION_CURVE,
-        CurveSpec("moved", "keys moved", "%", 1.0),
+        CurveSpec { metric: "moved", title: "keys moved", unit: "%", scale: 1.0 },
     ],
     summarize: |input| {
         (!input.has_expectation_summary || input.has_overlay)
@@ -27,24 +27,25 @@ pub const PLACEMENT_COMPARISON: ComparisonSpec = ComparisonSpec {
     ..REQUEST_COMPARISON
 };
 
-pub const VARIATION_CURVE: CurveSpec = CurveSpec("spread", "coefficient of variation", "", 1.0);
+pub const VARIATION_CURVE: CurveSpec = CurveSpec { metric: "load-cv", title: "coefficient of variation", unit: "", scale: 1.0 };
 /// In theory, load variation falls with the square root of this parameter.
 pub const VNODES_PARAMETER: &str = "vnodes";
 
 /// The standard term for a metric whose keyword differs from it.
 #[must_use]
 pub fn display_name(key: &str) -> Option<&'static str> {
-    PLACEMENT_COMPARISON.curves[..2].iter().find(|curve| curve.0 == key).map(|curve| curve.1)
+    PLACEMENT_COMPARISON.curves[..2].iter().find(|curve| curve.metric == key).map(|curve| curve.title)
 }
 
 /// Movement within a tenth of the minimum ties for best, because a node may get too few keys by
 /// chance.
 const TIE_DIVISOR: i64 = 10;
 
-/// Max/mean load, in millionths.
+/// Placements whose max/mean load exceeds this (in millionths) are not ranked by movement.
 const MAX_RANKED_IMBALANCE: i64 = 2_000_000;
 
-/// Excludes badly imbalanced placements: leaving all keys on one node moves none.
+/// Ranks placements by keys moved. Excludes badly imbalanced ones, because leaving all keys on one
+/// node moves none.
 pub(super) fn rank_movement(primary: &mut [ComparedMetric]) {
     let balance = find_cells(primary, "balance").to_vec();
     let moved = primary.iter_mut().find(|metric| metric.name == "moved" && !balance.is_empty());
@@ -93,7 +94,7 @@ pub fn movement_plot(primary: &[ComparedMetric], names: &[String]) -> Option<Plo
         PlotSeries { name: name.clone(), color, points: vec![point] }
     };
     Some(Plot {
-        title: "Moved against balance: best at the lower left".to_owned(),
+        title: "Keys moved vs. load imbalance (lower left is best)".to_owned(),
         x_axis: AxisSpec { title: "keys moved", unit: "%", log: false },
         y_axis: AxisSpec { title: "max/mean load", unit: "", log: false },
         lines: cells.map(line).collect(),

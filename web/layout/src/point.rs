@@ -86,7 +86,7 @@ fn min_cell_side(width: f64, height: f64, count: usize, columns: usize) -> f64 {
 /// Maps a position in the 64-bit hash space to radians.
 #[must_use]
 pub fn ring_angle(position: u64) -> f64 {
-    position as f64 / 18_446_744_073_709_551_616.0 * TAU
+    position as f64 / u64::MAX as f64 * TAU
 }
 
 /// Rounds to a tenth of a pixel.

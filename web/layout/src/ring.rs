@@ -83,6 +83,7 @@ pub fn owned_fraction(slices: &[RingSlice], owner: usize) -> f64 {
         / TAU
 }
 
+/// An SVG path of `owner`'s sectors of the band, the annulus that shows ownership.
 #[must_use]
 pub fn band_path(
     slices: &[RingSlice],
@@ -207,6 +208,7 @@ pub fn density_path(
 /// even spacing.
 #[must_use]
 pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
+    const MAX_ITERATIONS: usize = 200;
     let count = preferred.len();
     if count < 2 {
         return preferred.to_vec();
@@ -220,7 +222,7 @@ pub fn spread_angles(preferred: &[f64], gap: f64) -> Vec<f64> {
     }
     let mut angles: Vec<f64> =
         order.iter().map(|&index| preferred[index].rem_euclid(TAU)).collect();
-    for _ in 0..200 {
+    for _ in 0..MAX_ITERATIONS {
         let mut moved = false;
         for left in 0..count {
             let right = (left + 1) % count;

@@ -30,7 +30,7 @@ fn solve(mut rows: [[f64; 4]; 3]) -> Option<[f64; 3]> {
                 rows[other]
                     .iter_mut()
                     .zip(pivot_row)
-                    .for_each(|(cell, pivot_row)| *cell -= factor * pivot_row);
+                    .for_each(|(cell, pivot_cell)| *cell -= factor * pivot_cell);
             }
         }
     }
@@ -71,8 +71,8 @@ fn fit_terms(samples: &[(f64, f64)], enabled: [bool; 3]) -> Option<UslModel> {
     for (n, x) in samples {
         let terms = [1.0, n - 1.0, n * (n - 1.0)].map(|term| term * x / n);
         for at in (0..3).filter(|at| enabled[*at]) {
-            for other in (0..3).filter(|other| enabled[*other]) {
-                rows[at][other] += terms[at] * terms[other];
+            for j in (0..3).filter(|j| enabled[*j]) {
+                rows[at][j] += terms[at] * terms[j];
             }
             rows[at][3] += terms[at];
         }
@@ -114,12 +114,13 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
     if is_flat(points) {
         let rate = unit::format_value(best.1, "/s");
         let limit = if parameter == "clients" {
-            "a node that is always busy"
+            "a saturated node"
         } else {
-            "what clients ask for"
+            "the offered load"
         };
         return Some(format!(
-            "Throughput stays at {rate} with any number of {parameter}: something else is its limit, such as {limit}."
+            "Throughput stays at {rate} with any number of {parameter}: it is limited by \
+             something else, such as {limit}."
         ));
     }
     if let Some(from) = plateau_start(points).filter(|_| !declines(points)) {
@@ -128,7 +129,7 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
             format!(" {}{}", model.describe(), model.fit_caveat(points))
         });
         return Some(format!(
-            "Throughput levels off at {rate}: more than {from} {parameter} bring nothing.{model}"
+            "Throughput levels off at {rate}: there is no gain beyond {from} {parameter}.{model}"
         ));
     }
     // The coefficients are not meaningful as fractions if X(2) ≤ X(1).
@@ -136,18 +137,19 @@ pub fn describe(points: &[(f64, f64)], parameter: &str) -> Option<String> {
     else {
         let at = unit::count(best.0);
         return Some(match points.iter().all(|point| best.0 <= point.0) {
-            true => format!("More {parameter} only bring less: throughput is highest with {at}."),
+            true => format!("Adding {parameter} reduces throughput: it is highest with {at}."),
             false => {
-                format!("Throughput is highest with {at} {parameter}, and follows no simple law.")
+                format!("Throughput is highest with {at} {parameter} and does not fit the \
+                 Universal Scalability Law.")
             }
         });
     };
     let peak_text = match model.peak().map(|peak| peak.round().max(1.0)) {
         Some(peak) if points.iter().all(|point| point.0 < peak) => {
-            format!("beyond what was run, the most would come of {} {parameter}", unit::count(peak))
+            format!("the extrapolated peak is at {} {parameter}", unit::count(peak))
         }
-        Some(peak) => format!("the most comes of {} {parameter}", unit::count(peak)),
-        None => "more always brings more".to_owned(),
+        Some(peak) => format!("throughput peaks at {} {parameter}", unit::count(peak)),
+        None => "throughput has no peak".to_owned(),
     };
     Some(format!("{}; {peak_text}{}", model.describe(), model.fit_caveat(points)))
 }
@@ -161,7 +163,7 @@ impl UslModel {
 
     fn describe(self) -> String {
         let (sigma, kappa) = (unit::percent(self.sigma), unit::percent(self.kappa));
-        format!("Universal scalability: {sigma} of the work waits in line, each pair costs {kappa}")
+        format!("Universal Scalability Law fit: contention {sigma}, coherency cost {kappa}")
     }
 
     /// Ends the sentence begun by `describe`, noting a rough fit.
@@ -195,7 +197,7 @@ mod tests {
         let model = UslModel { lambda: 120.0, sigma: 0.05, kappa: 0.002 };
         let points: Vec<_> =
             [1.0, 2.0, 4.0, 8.0, 16.0, 32.0].map(|n| (n, model.throughput(n))).to_vec();
-        let found = fit(&points).unwrap_or(model);
+        let found = fit(&points).expect("exact USL samples should have a fit");
         assert!((found.lambda - 120.0).abs() < 1e-6);
         assert!((found.sigma - 0.05).abs() < 1e-8 && (found.kappa - 0.002).abs() < 1e-8);
         assert!((found.peak().unwrap_or(0.0) - 21.79).abs() < 0.01);
@@ -205,14 +207,14 @@ mod tests {
     fn describes_declining_and_flat_throughput() {
         let declines = [(1.0, 822.0), (2.0, 305.0), (3.0, 235.0), (5.0, 130.0), (8.0, 53.0)];
         let text = |points: &[(f64, f64)]| describe(points, "nodes").unwrap_or_default();
-        assert_eq!(text(&declines), "More nodes only bring less: throughput is highest with 1.");
+        assert_eq!(text(&declines), "Adding nodes reduces throughput: it is highest with 1.");
         assert!(fit(&declines).is_none_or(|model| model.throughput(8.0) < 80.0));
         let stays = [(1.0, 290.0), (2.0, 291.0), (4.0, 289.0), (8.0, 290.0)];
         assert!(text(&stays).starts_with("Throughput stays at") && fit(&stays).is_none());
         let jumps = [(1.0, 100.0), (2.0, 900.0), (3.0, 50.0), (4.0, 800.0)];
-        assert!(text(&jumps).ends_with("no simple law.") && fit(&jumps).is_none());
+        assert!(text(&jumps).ends_with("does not fit the Universal Scalability Law.") && fit(&jumps).is_none());
         assert!(
-            text(&[(1.0, 10.0), (2.0, 19.0), (4.0, 33.0)]).starts_with("Universal scalability")
+            text(&[(1.0, 10.0), (2.0, 19.0), (4.0, 33.0)]).starts_with("Universal Scalability Law fit")
         );
     }
 
@@ -221,7 +223,7 @@ mod tests {
         let levels = [(1.0, 990.0), (2.0, 1480.0), (4.0, 1480.0), (8.0, 1480.0), (16.0, 1480.0)];
         let text = describe(&levels, "nodes").unwrap_or_default();
         assert!(
-            text.contains("more than 2 nodes bring nothing.") && text.contains("a rough fit"),
+            text.contains("no gain beyond 2 nodes.") && text.contains("a rough fit"),
             "{text}"
         );
         let rises = [(1.0, 990.0), (2.0, 1900.0), (4.0, 3300.0), (8.0, 4498.0), (16.0, 4945.0)];
@@ -229,7 +231,7 @@ mod tests {
             assert!(fit(&points).is_some_and(|model| model.peak().is_none_or(|peak| peak > 16.0)));
         }
         let peaks = [(1.0, 100.0), (2.0, 180.0), (4.0, 270.0), (8.0, 290.0), (16.0, 215.0)];
-        assert!(describe(&peaks, "nodes").is_some_and(|it| it.contains("the most comes of")));
+        assert!(describe(&peaks, "nodes").is_some_and(|it| it.contains("throughput peaks at")));
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub enum SeedStatus {
 }
 
 impl SeedStatus {
+    /// The CSS class and symbol of the seed's grid cell.
     #[must_use]
     pub fn class_and_symbol(self) -> (&'static str, &'static str) {
         match self {

@@ -45,9 +45,9 @@ pub fn plot(placements: &[PlacementLoad]) -> Option<Plot> {
         }
     }
     Some(Plot {
-        title: "Load of each node over the mean, sorted".to_owned(),
+        title: "Node load relative to the mean, sorted".to_owned(),
         x_axis: AxisSpec { title: "nodes", unit: "", log: false },
-        y_axis: AxisSpec { title: "of the mean", unit: "", log: false },
+        y_axis: AxisSpec { title: "load / mean", unit: "", log: false },
         lines,
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
@@ -70,13 +70,13 @@ mod tests {
     fn sorts_descending_and_plots_bound() {
         let ring = placement("ring", &[10, 60, 20], None);
         let bounded = placement("bounded", &[33, 24, 33], Some(33));
-        let plot = plot(&[ring, bounded]).expect("there is something to see");
+        let plot = plot(&[ring, bounded]).expect("three loaded nodes should produce a plot");
         let values = |line: &PlotSeries| line.points.iter().map(|it| it.1.unwrap_or(0.0)).collect();
         let lines: Vec<(&str, Vec<f64>)> =
             plot.lines.iter().map(|line| (line.name.as_str(), values(line))).collect();
         assert_eq!(lines[0].1, [2.0, 20.0 / 30.0, 10.0 / 30.0]);
         assert_eq!((lines[1].0, lines[2].0), ("bounded", "bounded max"));
-        assert!((lines[2].1[0] - lines[1].1[0]).abs() < 1e-9, "the fullest is at the bound");
+        assert!((lines[2].1[0] - lines[1].1[0]).abs() < 1e-9, "the most loaded node should be at the bound");
     }
 
     #[test]

@@ -114,7 +114,7 @@ pub fn bars(values: &[u32], frame: Rect) -> Vec<Rect> {
         .collect()
 }
 
-/// The angle of `point` as a fraction of a turn, clockwise from twelve o'clock.
+/// The angle of `point` as a fraction of a full circle, clockwise from twelve o'clock.
 #[must_use]
 pub fn turn_fraction(point: Point, center: Point) -> f64 {
     let (x, y) = (point.x - center.x, point.y - center.y);
@@ -124,7 +124,7 @@ pub fn turn_fraction(point: Point, center: Point) -> f64 {
     for _ in 0..40 {
         let middle = (low + high) / 2.0;
         let arm = Point::default().polar((side + middle / 2.0) * std::f64::consts::TAU, 1.0);
-        // The cross product is positive until the arm passes the point.
+        // The cross product is positive until the ray passes the point.
         if arm.x * y - arm.y * x > 0.0 {
             low = middle;
         } else {
@@ -157,7 +157,7 @@ mod tests {
         let (far, zoomed_radius) = lens.apply(center, 30.0);
         let rim = far.polar(1.0, zoomed_radius);
         assert_eq!(zoomed_radius, 120.0);
-        assert!(rim.distance(center) < 8.0, "the rim that is looked at comes to the middle");
+        assert!(rim.distance(center) < 8.0, "the focused point should move toward the center");
     }
 
     #[test]

@@ -22,9 +22,15 @@ impl PartialEq for ComparisonSpec {
     }
 }
 
-/// Metric name, title, unit, and the factor that converts the metric to that unit.
+/// A metric to plot against the swept parameter.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct CurveSpec(pub &'static str, pub &'static str, pub &'static str, pub f64);
+pub struct CurveSpec {
+    pub metric: &'static str,
+    pub title: &'static str,
+    pub unit: &'static str,
+    /// Factor that converts the metric's value to `unit`.
+    pub scale: f64,
+}
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SummaryInput<'a> {
@@ -42,30 +48,30 @@ pub struct SummaryInput<'a> {
 
 pub const REQUEST_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary: &[
-        ("throughput", "answers"),
+        ("throughput", "throughput"),
         ("p50", "p50"),
         ("p99", "p99"),
         ("p999", "p99.9"),
         ("messages", "messages"),
-        ("wrong", "stale reads"),
+        ("stale-reads", "stale reads"),
     ],
     keeps_zeros: false,
     applies_without_workload: false,
     curves: [
-        CurveSpec("throughput", "throughput", "/s", 1.0),
-        CurveSpec("p99", "p99 latency", "us", 1e6),
-        CurveSpec("failed", "failed requests", "", 1.0),
+        CurveSpec { metric: "throughput", title: "throughput", unit: "/s", scale: 1.0 },
+        CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
+        CurveSpec { metric: "failed", title: "failed requests", unit: "", scale: 1.0 },
     ],
     summarize: |_| None,
 };
 
 pub const READ_COMPARISON: ComparisonSpec = ComparisonSpec {
     primary: &[
-        ("throughput", "answers"),
+        ("throughput", "throughput"),
         ("read-p50", "p50"),
         ("messages-per-read", "messages"),
         ("staleness-max", "stale"),
-        ("wrong", "stale reads"),
+        ("stale-reads", "stale reads"),
         ("read-p99", "p99"),
         ("read-p999", "p99.9"),
     ],

@@ -1,7 +1,7 @@
-// The entry for browsers and bundlers: the engine is a file beside this one.
+// Entry point for browsers and bundlers: fetches the wasm module next to this file.
 
-import { open } from "./engine.js";
+import { loadOnce } from "./engine.js";
 
 export { parse, run, sweep, version } from "./engine.js";
 
-export const load = (source) => open(() => source ?? new URL("./engine.wasm", import.meta.url));
+export const load = (source) => loadOnce(() => source ?? new URL("./engine.wasm", import.meta.url));

@@ -1,9 +1,9 @@
-// The entry for Node: the engine is read from the disk.
+// Entry point for Node.js: reads the wasm module from disk.
 
 import { readFile } from "node:fs/promises";
 
-import { open } from "./engine.js";
+import { loadOnce } from "./engine.js";
 
 export { parse, run, sweep, version } from "./engine.js";
 
-export const load = (source) => open(() => source ?? readFile(new URL("./engine.wasm", import.meta.url)));
+export const load = (source) => loadOnce(() => source ?? readFile(new URL("./engine.wasm", import.meta.url)));

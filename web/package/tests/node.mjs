@@ -1,4 +1,4 @@
-// The package as a program in Node has it. The argument is a file with scenarios and their hashes, taken natively.
+// Tests the package under Node.js. The argument is a JSON file of scenarios with their native trace hashes.
 
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
@@ -7,16 +7,16 @@ import * as shardlab from "shardlab";
 
 const { load, parse, run, sweep, version } = shardlab;
 
-// Nothing but what the types tell of.
+// The exports match the type declarations.
 const types = new URL("./index.d.ts", import.meta.resolve("shardlab/package.json"));
-const told = readFileSync(types, "utf8");
-const names = [...told.matchAll(/export function (\w+)/g)].map((found) => found[1]);
+const declarations = readFileSync(types, "utf8");
+const names = [...declarations.matchAll(/export function (\w+)/g)].map((match) => match[1]);
 assert.deepEqual(Object.keys(shardlab).sort(), names.sort());
 
-// Before it is loaded it says what to do.
+// Calling the API before `load` throws an error that names the fix.
 assert.throws(() => run("ring 3 nodes"), /await load\(\)/);
 
-// A load that has failed says why, and can be tried again.
+// A failed load reports its cause and can be retried.
 await assert.rejects(load(new Uint8Array([1, 2, 3])), /could not be loaded/);
 await Promise.all([load(), load()]);
 
@@ -25,7 +25,7 @@ const scenarios = JSON.parse(readFileSync(process.argv[2], "utf8"));
 assert.ok(scenarios.length > 10);
 for (const { name, text, hash } of scenarios) assert.equal(run(text).hash, hash, name);
 
-// The example that its readers see.
+// The README example passes.
 const readme = readFileSync(new URL("./README.md", types), "utf8");
 const example = run(/run\(`([^`]+)`\)/.exec(readme)[1]);
 assert.ok(example.ok && example.verdicts.length === 1, JSON.stringify(example));

@@ -1,6 +1,6 @@
 //! Measures every placement strategy on the same keys.
 
-#![expect(clippy::disallowed_methods, reason = "lookups are timed on the worker's own machines")]
+#![expect(clippy::disallowed_methods, reason = "the benchmark needs direct access to the worker's own simulation state")]
 
 use std::hint::black_box;
 

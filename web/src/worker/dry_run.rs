@@ -1,6 +1,6 @@
 //! Runs slow SQL statements without a time limit.
 
-#![expect(clippy::disallowed_methods, reason = "statements run on the worker's own machines")]
+#![expect(clippy::disallowed_methods, reason = "a dry run needs direct access to the worker's own simulation state")]
 
 use std::cell::Cell;
 

@@ -127,7 +127,7 @@ async fn quorum() {
     expect_text("[data-role=copies] tbody", "milk, eggs").await;
     fill("[data-role=copies-key]", "wishlist").await;
     expect_text("[data-role=copies-said]", "wishlist").await;
-    expect_text("[data-role=copies] tbody", "nothing").await;
+    expect_text("[data-role=copies] tbody", "no value").await;
 }
 
 async fn raft() {

@@ -17,7 +17,7 @@ expect   lost = 0
 ";
 
 fn field(value: &JsValue, name: &str) -> JsValue {
-    Reflect::get(value, &JsValue::from_str(name)).expect("an object has fields")
+    Reflect::get(value, &JsValue::from_str(name)).expect("the value should be an object")
 }
 
 fn string_field(value: &JsValue, name: &str) -> String {
@@ -26,13 +26,13 @@ fn string_field(value: &JsValue, name: &str) -> String {
 
 /// Runs a scenario to its end and returns the trace hash.
 pub(crate) fn trace_hash(scenario: &str) -> String {
-    string_field(&api::run(&scenario.into()).expect("a report"), "hash")
+    string_field(&api::run(&scenario.into()).expect("`run` should succeed"), "hash")
 }
 
 #[wasm_bindgen_test]
 async fn run_returns_a_report() {
     load_labs().await;
-    let report = api::run(&TEXT.into()).expect("a report");
+    let report = api::run(&TEXT.into()).expect("`run` should succeed");
     assert_eq!(string_field(&report, "title"), "A small ring");
     assert_eq!(field(&report, "ok").as_bool(), Some(true));
     assert!(field(&report, "events").as_f64().is_some_and(|count| count > 10.0));
@@ -53,7 +53,7 @@ async fn trace_hash_depends_on_the_seed() {
 #[wasm_bindgen_test]
 async fn parse_reports_the_line_and_a_suggestion() {
     load_labs().await;
-    let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into()).expect("an answer");
+    let parsed = api::parse(&"title x\nring 3 nodes\nat 1s crush n1\n".into()).expect("`parse` should succeed");
     let problems = Array::from(&field(&parsed, "diagnostics"));
     assert_eq!(problems.length(), 1);
     let problem = problems.get(0);
@@ -64,7 +64,7 @@ async fn parse_reports_the_line_and_a_suggestion() {
 #[wasm_bindgen_test]
 async fn sweep_reports_every_seed() {
     load_labs().await;
-    let seeds = Array::from(&api::sweep(&TEXT.into(), 1.0, 6.0).expect("reports"));
+    let seeds = Array::from(&api::sweep(&TEXT.into(), 1.0, 6.0).expect("`sweep` should succeed"));
     assert_eq!(seeds.length(), 5);
     let numbers: Vec<f64> = seeds.iter().filter_map(|seed| field(&seed, "seed").as_f64()).collect();
     assert_eq!(numbers, [1.0, 2.0, 3.0, 4.0, 5.0]);
@@ -85,6 +85,6 @@ async fn invalid_arguments_throw() {
             "{from}..{to}"
         );
     }
-    let report = api::run(&"rng 3 nodes".into()).expect("a report");
+    let report = api::run(&"rng 3 nodes".into()).expect("`run` should succeed");
     assert_eq!(field(&report, "ok").as_bool(), Some(false));
 }

@@ -148,10 +148,10 @@ impl SvgImage {
         };
         let mut rest = note;
         while !rest.is_empty() {
-            let extra_height =
+            let fitting_prefix =
                 rest.char_indices().nth((width / CHAR_WIDTH) as usize).map(|(at, _)| &rest[..at]);
-            let cut = extra_height.map_or(rest.len(), |extra_height| {
-                extra_height.rfind(' ').map_or(rest.len(), |at| at + 1)
+            let cut = fitting_prefix.map_or(rest.len(), |fitting_prefix| {
+                fitting_prefix.rfind(' ').map_or(rest.len(), |at| at + 1)
             });
             height += 18.0;
             copy.append_child(&line(&rest[..cut], height - 4.0, 400)?).ok()?;

@@ -1,6 +1,8 @@
 //! The interface between the application and the views of a lab: stage layers, panels and legend.
+//!
+//! The stage is the central area of the page, in which the clusters are drawn.
 
-use crate::player::fact::{MessageClass, NodeSnapshot, Session};
+use crate::player::session::{MessageClass, NodeSnapshot, Session};
 use crate::player::{Player, SelectedItem};
 use crate::views::action::ScenarioAction;
 use crate::widgets::notice::Notice;
@@ -55,7 +57,7 @@ pub struct LabUi {
     pub panels: &'static [Panel],
     /// Panels shown above the verdicts.
     pub result_panels: &'static [Panel],
-    /// Key tools, offered even if the lab has no cluster in the session.
+    /// Shard key analysis tools, offered even if the lab has no cluster in the session.
     pub tool_panels: &'static [Panel],
     /// The inspector for a selection, if this lab handles it.
     pub inspect: fn(Player, &SelectedItem) -> Option<AnyView>,
@@ -63,15 +65,16 @@ pub struct LabUi {
     pub node_details: fn(Player, &NodeSnapshot) -> Option<NodeDetails>,
     /// Charts in the results view.
     pub charts: fn(Player) -> AnyView,
-    /// Renders a cluster as HTML instead of drawing it on the stage.
+    /// Renders a cluster as an HTML "sheet" instead of an SVG drawing. Takes the cluster index and
+    /// whether to render a thumbnail.
     pub sheet: Option<fn(Player, usize, bool) -> AnyView>,
-    /// Explains a halt before an event that would block the page, and offers ways to continue.
+    /// Shown when the run halts before an event so expensive that it would freeze the page.
     pub halted_view: Option<fn(Player) -> AnyView>,
     /// Converts the lab's HTML overlay to SVG for export.
     pub overlay_svg: fn(&web_sys::Element) -> String,
     /// A timeline lane per cluster.
     pub lane: Option<TimelineLane>,
-    /// Most useful first.
+    /// Suggested queries for the "Run until" field, most useful first.
     pub run_until_suggestions: &'static [&'static str],
     /// "Run until" terms that must match the event's kind, because any event's text may mention
     /// them.

@@ -4,12 +4,12 @@ use wasm_bindgen::{JsCast, JsValue};
 
 /// Saves the current scenario for the crash screen.
 pub fn save_scenario(text: &str) {
-    call("shardlabKeep", text);
+    call("shardlabSaveScenario", text);
 }
 
 /// Shows the crash screen with a panic message.
 pub fn show_crash_screen(message: &str) {
-    call("shardlabFall", message);
+    call("shardlabShowCrashScreen", message);
 }
 
 /// The size of the module's linear memory.

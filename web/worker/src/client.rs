@@ -11,7 +11,7 @@ use web_sys::{MessageEvent, WorkerOptions, WorkerType};
 use crate::{Job, Request, encode};
 
 const LOAD_FAILED: &str = "The worker could not be started.";
-const MALFORMED_RESPONSE: &str = "The worker answered in words that this page does not know.";
+const MALFORMED_RESPONSE: &str = "The worker sent a malformed response.";
 
 /// A failure of the worker itself, such as a load error or a panic.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -19,7 +19,7 @@ impl Job for CompareJob {
     type Response = CompareResponse;
 
     const UNAVAILABLE: &str =
-        "This browser gives no worker, so nothing can be measured in a worker.";
+        "Comparing strategies requires web workers, which are unavailable.";
 
     fn into_request(self) -> Request {
         Request::Compare(self)

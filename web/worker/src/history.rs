@@ -18,7 +18,7 @@ pub struct HistoryJob {
 impl Job for HistoryJob {
     type Response = HistoryResponse;
 
-    const UNAVAILABLE: &str = "this browser gives no worker, so nothing can be judged in a worker";
+    const UNAVAILABLE: &str = "web workers are unavailable";
 
     fn into_request(self) -> Request {
         Request::History(self)

@@ -28,7 +28,7 @@ pub trait Job {
     type Response: Serialize + DeserializeOwned;
 
     /// The error shown where workers cannot be created, such as in a sandboxed frame.
-    const UNAVAILABLE: &str = "This browser gives no worker, so nothing can be run in a worker.";
+    const UNAVAILABLE: &str = "This feature requires web workers, which are unavailable.";
 
     /// Wraps the job for sending.
     fn into_request(self) -> Request;

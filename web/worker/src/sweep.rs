@@ -20,7 +20,7 @@ pub struct SweepJob {
 impl Job for SweepJob {
     type Response = SweepResponse;
 
-    const UNAVAILABLE: &str = "This browser gives no worker, so many seeds cannot be run here.";
+    const UNAVAILABLE: &str = "Seed sweeps require web workers, which are unavailable.";
 
     fn into_request(self) -> Request {
         Request::Sweep(self)

@@ -51,15 +51,18 @@ enum Benchmark {
     /// Queries on a million rows against SQLite (CPU time, median of nine); TPC-H against DuckDB
     /// and the sqllogictest corpus, if available.
     Sql,
-    /// Browser only: frame rate with 50 nodes and 1,000 messages; longest task with 1,000 nodes.
+    /// Browser only: frame rate of the cluster drawing with 50 nodes and 1,000 messages; longest
+    /// task with 1,000 nodes.
     Stage,
-    /// Browser only: first paint, and time to interactive at 10 Mbit/s with gzip and Brotli (needs Node).
-    Shell,
+    /// Browser only: first paint, and time to interactive at 10 Mbit/s with gzip and Brotli (needs
+    /// Node).
+    #[value(alias = "shell")]
+    PageLoad,
 }
 
 impl Benchmark {
     fn runs_natively(self) -> bool {
-        !matches!(self, Self::Stage | Self::Shell)
+        !matches!(self, Self::Stage | Self::PageLoad)
     }
 
     fn runs_in_browser(self) -> bool {

@@ -65,7 +65,7 @@ pub(crate) fn release_page(public_url: Option<&str>) -> Result<PathBuf> {
     Tool::WasmOpt.install()?;
     let dist = root().join("dist");
     let mut trunk = trunk("build", &dist)?;
-    // Without `--release`, Trunk leaves wasm-opt to the post-build hook, which splits the module first.
+    // Without `--release`, Trunk leaves wasm-opt to the post-build hook, which splits first.
     trunk.args(["--cargo-profile=wasm-release", "--features=split"]);
     let module = target_dir().join(WASM_TARGET).join("wasm-release/shardlab-web.wasm");
     run(remap_paths(trunk.env(SPLIT_INPUT_VARIABLE, module)))?;

@@ -32,16 +32,16 @@ fn value_name(value: &impl ValueEnum) -> String {
     value.to_possible_value().map(|value| value.get_name().to_owned()).unwrap_or_default()
 }
 
-pub(crate) fn look(args: &[String]) -> Result<()> {
+pub(crate) fn screenshots(args: &[String]) -> Result<()> {
     let has = |flag| args.iter().any(|arg| arg.split('=').next() == Some(flag));
-    let mut look = harness("look")?;
+    let mut screenshots = harness("screenshots")?;
     if !has("--help") && !has("-h") {
         Engine::Chromium.install()?;
         if !has("--dist") {
-            look.arg("--dist").arg(build::dev_page()?);
+            screenshots.arg("--dist").arg(build::dev_page()?);
         }
     }
-    run(look.args(args))
+    run(screenshots.args(args))
 }
 
 pub(crate) fn previews(all: bool) -> Result<()> {

@@ -27,7 +27,7 @@ pub(crate) struct Options {
     #[arg(long)]
     only: Vec<String>,
     /// Throttle Chromium's CPU by this factor, to expose races in end-to-end flows.
-    #[arg(long, default_value_t = 1)]
+    #[arg(long, alias = "slower", default_value_t = 1)]
     slower: u32,
     /// Test the page in this directory instead of building it.
     #[arg(long)]
@@ -182,6 +182,7 @@ impl Runner<'_> {
         let mut e2e = harness("e2e")?;
         e2e.arg(dist).args(engines).arg(format!("--slower={slower}"));
         e2e.args(only.iter().map(|text| format!("--only={text}")));
+        // The CI tier runs only the smoke-test subset of the flows.
         e2e.args((!full && only.is_empty()).then_some("--main"));
         self.run_tests(&mut e2e)
     }

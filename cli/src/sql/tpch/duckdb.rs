@@ -9,16 +9,16 @@ use super::{SCHEMA, Tables};
 /// Loads CSV tables, then prints each query's best time of three and its rows.
 const SCRIPT: &str = r#"
 import duckdb, json, sys, tempfile, time
-base = duckdb.connect(config={"threads": 1})
-base.execute("set enable_progress_bar = false;" + sys.argv[1].replace(" shard by reference", ""))
+db = duckdb.connect(config={"threads": 1})
+db.execute("set enable_progress_bar = false;" + sys.argv[1].replace(" shard by reference", ""))
 for name, text in json.load(sys.stdin):
     with tempfile.NamedTemporaryFile("w") as file:
         print(text, end="", file=file, flush=True)
-        base.execute("copy %s from '%s' (format csv, header false)" % (name, file.name))
+        db.execute("copy %s from '%s' (format csv, header false)" % (name, file.name))
 def timed(query):
-    began = time.perf_counter()
-    rows = base.execute(query).fetchall()
-    return time.perf_counter() - began, ["|".join("" if it is None else str(it) for it in row) for row in rows]
+    start = time.perf_counter()
+    rows = db.execute(query).fetchall()
+    return time.perf_counter() - start, ["|".join("" if cell is None else str(cell) for cell in row) for row in rows]
 print(json.dumps([min(timed(query) for _ in range(3)) for query in sys.argv[2:]]))
 "#;
 
@@ -30,7 +30,7 @@ pub fn is_installed() -> bool {
         .is_ok_and(|it| it.status.success())
 }
 
-/// For each query, the seconds that DuckDB takes on one thread and its rows.
+/// Returns each query's single-threaded run time in seconds and its `|`-separated rows.
 pub fn run_queries(tables: &Tables) -> std::io::Result<Vec<(f64, Vec<String>)>> {
     let mut python = Command::new("python3");
     python.args(["-c", SCRIPT, SCHEMA]).args(super::queries());

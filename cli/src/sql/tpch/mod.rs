@@ -16,7 +16,7 @@ const SCHEMA: &str = include_str!("schema.sql");
 /// The name of each table, and its rows as CSV.
 pub type Tables = [(&'static str, String); 8];
 
-/// By what the large tables are sharded.
+/// The shard key of the large tables.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Key {
     /// Co-locate line items with their orders.
@@ -77,7 +77,7 @@ pub fn load(cluster: &mut Cluster, tables: &Tables, key: Key) -> Result<(), SqlC
     run_query(cluster, SCHEMA)?;
     for (name, text) in tables {
         import::copy(cluster, name, &[], text.clone())
-            .map_err(|problem| SqlCommandError::Load { table: name, problem })?;
+            .map_err(|error| SqlCommandError::Load { table: name, error })?;
     }
     let reshard = match key {
         Key::Order => return Ok(()),
@@ -105,11 +105,11 @@ pub fn difference(actual: &[Row], expected: &[String]) -> Option<String> {
         if actual.len() != expected.split('|').count()
             || !actual.iter().zip(expected.split('|')).all(same)
         {
-            return Some(format!("{actual:?} instead of {expected}"));
+            return Some(format!("expected {expected}, found {actual:?}"));
         }
     }
     (actual.len() != expected.len())
-        .then(|| format!("{} rows instead of {}", actual.len(), expected.len()))
+        .then(|| format!("expected {} rows, found {}", expected.len(), actual.len()))
 }
 
 /// Returns `false` if a result differs from DuckDB's.
@@ -152,12 +152,12 @@ pub fn tpch(args: &TpchArgs) -> Result<bool, SqlCommandError> {
                 print!(
                     " {:8.1}  {}",
                     duckdb_seconds * 1e3,
-                    difference.as_deref().unwrap_or("the same rows")
+                    difference.as_deref().unwrap_or("results match")
                 );
             }
             println!();
         }
-        println!("{bytes} bytes moved in all");
+        println!("{bytes} bytes moved in total");
         if !oracle.is_empty() {
             println!(
                 "geometric mean: {:.2} of DuckDB's time",

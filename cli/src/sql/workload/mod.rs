@@ -1,6 +1,7 @@
-//! `shardlab workload`: TPC-C, SmallBank and YCSB as SQL, and what each kind of transaction costs over shards.
+//! `shardlab workload`: runs TPC-C, SmallBank or YCSB and reports the cost per transaction type.
 //!
-//! One client runs one transaction after the other. So this counts rounds and messages; it measures no contention and no tpmC.
+//! A single client runs transactions serially, so the cost is in round trips and messages.
+//! Contention and throughput (tpmC) are not measured.
 
 mod smallbank;
 mod tpcc;
@@ -85,11 +86,11 @@ pub struct TxnStats {
     pub count: u64,
     /// Rollbacks that the workload prescribes.
     pub rolled_back: u64,
-    /// How many committed on more than one shard.
+    /// Transactions that committed on more than one shard.
     pub distributed: u64,
     /// Statements that read from all shards.
     pub scatters: u64,
-    /// Rounds between gateway and shards.
+    /// Round trips between the gateway and shards.
     pub rounds: u64,
     /// Messages between gateway and shards.
     pub messages: u64,
@@ -118,7 +119,7 @@ impl Client<'_> {
         self.costs.entry(kind).or_default().count += 1;
     }
 
-    /// Runs statements; the rows are those of the last one.
+    /// Runs statements and returns the rows of the last one.
     fn query(&mut self, sql: &str) -> Result<Rows, WorkloadError> {
         let mut rows = Rows::new();
         for reply in execute(&mut self.cluster, sql)? {
@@ -154,7 +155,7 @@ impl Client<'_> {
             .ok_or_else(|| WorkloadError::NoRow { sql: sql.into() })
     }
 
-    /// A consistency condition: a query that must find nothing.
+    /// Checks a consistency condition, given as a query that must return no rows.
     fn check(&mut self, sql: &str) -> WorkloadResult {
         self.kind = None;
         self.query(sql)?.first().map_or(Ok(()), |row| {
@@ -188,7 +189,7 @@ pub fn run(
     Ok(client.costs)
 }
 
-/// Runs a workload and prints what it has cost.
+/// Runs a workload and prints statistics per transaction type.
 pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     if args.print {
         return run(args, &mut |sql, _| println!("{};", sql.trim_end_matches([';', '\n'])))
@@ -196,7 +197,7 @@ pub fn workload(args: &WorkloadArgs) -> Result<bool, WorkloadError> {
     }
     let costs = run(args, &mut |_, _| {})?;
     println!(
-        "transaction         count  rolled back  distributed  scatters  rounds each  messages each"
+        "transaction         count  rolled back  distributed  scatters   rounds/txn   messages/txn"
     );
     for (kind, TxnStats { count, rolled_back, distributed, scatters, rounds, messages }) in costs {
         let [share, rounds, messages] =

@@ -1,9 +1,10 @@
-//! SmallBank (Alomari, Cahill, Fekete and Röhm, 2008), with H-Store's sixth transaction and its mix.
+//! SmallBank (Alomari et al., 2008), with H-Store's SendPayment transaction and transaction mix.
 
 use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
 /// In cents.
 const INITIAL_BALANCE: i64 = 10_000;
+const OVERDRAFT_PENALTY: i64 = 100;
 
 fn balance(client: &mut Client<'_>, table: &str, id: &str) -> Result<i64, WorkloadError> {
     let value = client.query_scalar(&format!("select bal from {table} where custid = {id}"))?;
@@ -14,7 +15,7 @@ fn add(client: &mut Client<'_>, table: &str, id: &str, amount: i64) -> WorkloadR
     client.run(&format!("update {table} set bal = bal + {amount} where custid = {id}"))
 }
 
-/// Looks a customer up by name. Nine in ten are among the first hundred.
+/// Looks up a random customer's ID by name. 90 % of lookups go to a hotspot of 100 customers.
 fn customer(client: &mut Client<'_>, customers: u64) -> Result<String, WorkloadError> {
     let among = if client.chance(90) { 100 } else { customers };
     let number = client.rng.between(1, among);
@@ -34,12 +35,13 @@ fn transact(
     let (table, amount) = match kind {
         "balance" => return both(client).map(|_| Some(0)),
         "deposit-checking" => ("checking", amount),
+        // Shift the amount down by 1,000, so that about half of these are withdrawals.
         "transact-savings" if balance(client, "savings", id)? + amount >= 1_000 => {
             ("savings", amount - 1_000)
         }
         "write-check" => {
             let (savings, checking) = both(client)?;
-            ("checking", -amount - if savings + checking < amount { 100 } else { 0 })
+            ("checking", -amount - if savings + checking < amount { OVERDRAFT_PENALTY } else { 0 })
         }
         "amalgamate" => {
             let (other, (savings, checking)) = (customer(client, customers)?, both(client)?);

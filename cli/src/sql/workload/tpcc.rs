@@ -1,12 +1,16 @@
 //! TPC-C's five transactions (clauses 2.4 to 2.8) in the standard mix. Warehouses are assigned to
 //! shards round-robin.
+//!
+//! Variables follow the specification's column prefixes: `w`, `d`, `c` and `o` are warehouse,
+//! district, customer and order IDs; `c_w` and `c_d` are the customer's warehouse and district.
 
 use super::{Client, WorkloadArgs, WorkloadError, WorkloadResult};
 
 const ITEMS: u64 = 1_000;
 const CUSTOMERS: u64 = 30;
 
-/// Rows that break the consistency conditions 1 to 5, 8 and 12 of clause 3.3.2, and stock that does not match the orders.
+/// Queries for rows that violate consistency conditions 1 to 5, 8 and 12 of clause 3.3.2, and for
+/// stock that does not match the orders.
 const CONSISTENCY_CHECKS: [&str; 8] = [
     "select w_id from warehouse where w_ytd <> (select sum(d_ytd) from district where d_w_id = w_id)",
     "select d_id from district where d_next_o_id - 1 <> (select max(o_id) from orders where o_w_id = d_w_id and o_d_id = d_id)",
@@ -23,12 +27,14 @@ const CONSISTENCY_CHECKS: [&str; 8] = [
     except select ol_supply_w_id, ol_i_id, sum(ol_quantity) from order_line where ol_o_id > 30 group by 1, 2",
 ];
 
-/// Where and when a transaction is entered.
+/// The emulated terminal that submits a transaction.
 struct Terminal<'w> {
     args: &'w WorkloadArgs,
-    /// The warehouse and the district.
+    /// Home warehouse ID.
     w: u64,
+    /// District ID.
     d: u64,
+    /// The current time, as an SQL expression.
     now: String,
 }
 
@@ -59,7 +65,7 @@ pub(super) fn run(client: &mut Client<'_>, args: &WorkloadArgs) -> WorkloadResul
     CONSISTENCY_CHECKS.iter().try_for_each(|sql| client.check(sql))
 }
 
-/// TPC-C's NURand over `1..=max`.
+/// TPC-C's non-uniform random function NURand (clause 2.1.6) over `1..=max`.
 fn nurand(client: &mut Client<'_>, mask: u64, max: u64) -> u64 {
     (client.rng.between(0, mask) | client.rng.between(1, max)) % max + 1
 }
@@ -74,7 +80,7 @@ fn warehouse(client: &mut Client<'_>, terminal: &Terminal<'_>, percent: u64) -> 
     }
 }
 
-/// A customer: by number, or the middle one of those with a last name.
+/// Selects a customer by ID (40 %) or as the median match of a last name (clause 2.5.2.2).
 fn customer(client: &mut Client<'_>, w: u64, d: u64) -> Result<String, WorkloadError> {
     if client.chance(40) {
         return Ok(nurand(client, 7, CUSTOMERS).to_string());

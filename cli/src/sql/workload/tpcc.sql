@@ -1,5 +1,5 @@
--- The tables of TPC-C (clause 1.3) with a hundredth of its items, customers and orders. Values are computed, not drawn, and
--- addresses are empty. Names that begin with a colon are filled in.
+-- The TPC-C tables (clause 1.3) with 1 % of the items, customers and orders. Values are
+-- deterministic and addresses are empty. tpcc.rs substitutes the colon-prefixed placeholders.
 create table warehouse (w_id int primary key, w_name text, w_tax numeric(4, 4), w_ytd numeric(12, 2),
   w_street_1 text, w_street_2 text, w_city text, w_state text, w_zip text)
   shard by range (w_id) at (:bounds);

@@ -1,4 +1,4 @@
-//! YCSB's core workloads A to F (Cooper and others, 2010) on one table that is sharded by the hash of its key.
+//! YCSB core workloads A to F (Cooper et al., 2010) on one hash-sharded table.
 
 use super::{Client, WorkloadArgs, WorkloadKind, WorkloadResult};
 

@@ -1,4 +1,4 @@
-//! A summary as lines for a terminal, and as JSON.
+//! Renders a sweep summary as text or JSON.
 
 use std::fmt::Write as _;
 
@@ -14,7 +14,7 @@ impl SweepSummary {
     pub fn render(&self) -> String {
         let (mut text, missing) = (self.render_counts(), self.missing());
         if self.duplicates > 0 {
-            let _ = writeln!(text, "  {} lines were there again and count once", self.duplicates);
+            let _ = writeln!(text, "  {} duplicate records ignored", self.duplicates);
         }
         if !missing.is_empty() {
             let more = self.missing_count() - missing.len() as u64;
@@ -23,15 +23,15 @@ impl SweepSummary {
         text
     }
 
-    /// The summary as a JSON value. Of missing seeds only the first are listed; `missing_count` has all.
+    /// The summary as JSON. The `missing` list is capped; `missing_count` is the full count.
     #[must_use]
     pub fn json(&self) -> Value {
         let expectations = self.expectations();
         let expectation = |(text, count): (&String, &ExpectationCounts)| {
-            let ExpectationCounts { held, undecided, untested, total: all } = *count;
-            let failed = all - held - undecided - untested;
+            let ExpectationCounts { held, undecided, untested, total } = *count;
+            let failed = total - held - undecided - untested;
             json!({
-                "text": text, "all": all, "held": held, "failed": failed, "undecided": undecided,
+                "text": text, "all": total, "held": held, "failed": failed, "undecided": undecided,
                 "untested": untested,
             })
         };
@@ -67,9 +67,9 @@ impl SweepSummary {
         let mut text = format!("{}: {} seeds", self.title, self.seeds.len());
         let (failing, undecided, untested) = (self.failing(), self.undecided(), self.untested());
         let held = self.seeds.len() - failing.len() - undecided.len() - untested.len();
-        let _ = write!(text, ", {held} held, {} did not", failing.len());
+        let _ = write!(text, ", {held} passed, {} failed", failing.len());
         for (seeds, word) in
-            [(&undecided, "were not decided"), (&untested, "put some law to no test")]
+            [(&undecided, "undecided"), (&untested, "untested")]
         {
             if !seeds.is_empty() {
                 let _ = write!(text, ", {} {word}", seeds.len());
@@ -79,13 +79,13 @@ impl SweepSummary {
         let truncated = self.truncated();
         if !truncated.is_empty() {
             let (count, list) = (truncated.len(), format_seeds(&truncated));
-            let _ = writeln!(text, "  {count} were cut before their end: {list}");
+            let _ = writeln!(text, "  {count} truncated: {list}");
         }
-        for (expectation, ExpectationCounts { held, undecided, untested, total: all }) in
+        for (expectation, ExpectationCounts { held, undecided, untested, total }) in
             self.expectations()
         {
-            let _ = write!(text, "  {held:>8} of {all}  {expectation}");
-            for (count, word) in [(undecided, "not decided"), (untested, "not put to the test")] {
+            let _ = write!(text, "  {held:>8} of {total}  {expectation}");
+            for (count, word) in [(undecided, "undecided"), (untested, "untested")] {
                 if count > 0 {
                     let _ = write!(text, " ({count} {word})");
                 }
@@ -96,12 +96,12 @@ impl SweepSummary {
         for ((line, message), seeds) in remarks.iter().take(MAX_LISTED_REMARKS) {
             let _ = writeln!(
                 text,
-                "  remark on line {line} ({seeds} of {}): {message}",
+                "  warning on line {line} ({seeds} of {}): {message}",
                 self.seeds.len()
             );
         }
         if let more @ 1.. = remarks.len().saturating_sub(MAX_LISTED_REMARKS) {
-            let _ = writeln!(text, "  and {more} more remarks; --json has them all");
+            let _ = writeln!(text, "  and {more} more warnings; --json lists all");
         }
         let mut constant_metrics = 0;
         for (name, mut values) in self.metrics() {
@@ -109,27 +109,27 @@ impl SweepSummary {
             let at = |percentile: usize| &values[(values.len() - 1) * percentile / 100];
             if at(0).0 < at(100).0 {
                 let (min, median, max) = (&at(0).1, &at(50).1, &at(100).1);
-                let _ = writeln!(text, "  {name}: least {min}, median {median}, most {max}");
+                let _ = writeln!(text, "  {name}: min {min}, median {median}, max {max}");
             } else {
                 constant_metrics += 1;
             }
         }
-        let _ = writeln!(text, "  {constant_metrics} figures were the same with every seed");
+        let _ = writeln!(text, "  {constant_metrics} metrics were constant across seeds");
         if !failing.is_empty() {
             let _ = writeln!(text, "  failing seeds: {}", format_seeds(&failing));
         }
         if !undecided.is_empty() {
-            let _ = writeln!(text, "  seeds that were not decided: {}", format_seeds(&undecided));
+            let _ = writeln!(text, "  undecided seeds: {}", format_seeds(&undecided));
         }
         if !untested.is_empty() {
             let _ =
-                writeln!(text, "  seeds that put some law to no test: {}", format_seeds(&untested));
+                writeln!(text, "  seeds with an untested invariant: {}", format_seeds(&untested));
         }
         text
     }
 }
 
-/// The first few numbers of a list, and how many more there are.
+/// Lists up to `MAX_LISTED_SEEDS` seeds, followed by the number omitted.
 fn format_seeds(numbers: &[u64]) -> String {
     let first = &numbers[..numbers.len().min(MAX_LISTED_SEEDS)];
     format_list(first, (numbers.len() - first.len()) as u64)

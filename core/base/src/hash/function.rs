@@ -16,13 +16,13 @@ pub enum HashFunction {
     Cassandra = 3,
     /// The first eight digest bytes of MD5, big-endian.
     Md5 = 4,
-    /// FNV-1a of 64 bits.
+    /// 64-bit FNV-1a.
     Fnv1a = 5,
     /// SipHash 1-3 with key 0.
     Sip13 = 6,
     /// SipHash 2-4 with key 0.
     Sip24 = 7,
-    /// CRC-16/XMODEM as Redis Cluster takes it: sixteen bits, the upper 48 are zero.
+    /// CRC-16/XMODEM, as in Redis Cluster.
     Crc16 = 8,
 }
 
@@ -78,8 +78,7 @@ impl HashFunction {
 
     /// The hash of some bytes, as 64 bits.
     ///
-    /// Cassandra's token keeps its bits (a negative token is a large number here); CRC-16 fills the
-    /// lowest sixteen bits only.
+    /// Cassandra's signed token is reinterpreted as unsigned; CRC-16 is zero-extended.
     #[must_use]
     pub fn hash_bytes(self, bytes: &[u8]) -> u64 {
         match self {

@@ -23,7 +23,7 @@ mod tests {
         assert_eq!(digest(""), 0xd41d_8cd9_8f00_b204_e980_0998_ecf8_427e);
         assert_eq!(digest("abc"), 0x9001_5098_3cd2_4fb0_d696_3f7d_28e1_7f72);
         assert_eq!(digest("message digest"), 0xf96b_697d_7cb7_938d_525a_2f31_aaf1_61d0);
-        // One block, and the first lengths whose padding needs another.
+        // Lengths around the padding boundary (56) and the block boundary (64).
         assert_ne!(md5(&[0; 55]), md5(&[0; 56]));
         assert_ne!(md5(&[0; 63]), md5(&[0; 64]));
     }

@@ -24,7 +24,7 @@ pub fn node(left: &MerkleHash, right: &MerkleHash) -> MerkleHash {
 /// Root hash of the leaves; an empty tree hashes as the empty string.
 #[must_use]
 pub fn root<B: AsRef<[u8]>>(leaves: impl IntoIterator<Item = B>) -> MerkleHash {
-    // Perfect subtrees awaiting a sibling of equal height, largest first.
+    // `(height, hash)` of perfect subtrees awaiting a sibling of equal height, largest first.
     let mut subtrees: Vec<(u32, MerkleHash)> = Vec::new();
     for bytes in leaves {
         let mut tree = (0, leaf(bytes.as_ref()));

@@ -6,9 +6,9 @@
 /// How the bytes after the last whole block are read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TailMode {
-    /// As the reference reads them: a byte is 0 to 255.
+    /// Zero-extended, as in the reference implementation.
     Unsigned,
-    /// As Cassandra reads them: a byte is -128 to 127.
+    /// Sign-extended, as in Cassandra.
     Signed,
 }
 

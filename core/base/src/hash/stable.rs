@@ -38,6 +38,7 @@ pub trait WordSink {
 #[derive(Clone, Debug, Default)]
 pub struct Accumulator(u64);
 
+/// A folded multiply with the constants of wyhash.
 #[inline(always)]
 fn mix_word(sum: u64, word: u64) -> u64 {
     let one = sum ^ (word ^ 0x2d35_8dcc_aa6c_78a5);
@@ -139,7 +140,13 @@ impl<S: WordSink> Hasher for WordHasher<S> {
 /// A shared immutable value with cached hasher input, so that a broadcast traverses it once rather
 /// than once per message.
 #[derive(Debug)]
-pub struct Prehashed<T>(Rc<(T, Vec<u8>)>);
+pub struct Prehashed<T>(Rc<PrehashedInner<T>>);
+
+#[derive(Debug)]
+struct PrehashedInner<T> {
+    value: T,
+    hasher_input: Vec<u8>,
+}
 
 /// Above this size only the digest is cached; otherwise broadcasting a cluster map takes quadratic
 /// time.
@@ -153,7 +160,7 @@ impl<T: Hash> Prehashed<T> {
         if words.0.len() > MAX_CACHED_BYTES {
             words.0 = words.finish().to_le_bytes().into();
         }
-        Self(Rc::new((value, words.0)))
+        Self(Rc::new(PrehashedInner { value, hasher_input: words.0 }))
     }
 }
 
@@ -167,14 +174,14 @@ impl<T> Deref for Prehashed<T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        &self.0.0
+        &self.0.value
     }
 }
 
 /// Hashes like the inner value, or as its digest above `MAX_CACHED_BYTES`.
 impl<T> Hash for Prehashed<T> {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write(&self.0.1);
+        state.write(&self.0.hasher_input);
     }
 }
 
@@ -195,7 +202,7 @@ mod tests {
     #[test]
     fn large_value_is_cached_as_digest() {
         let large = |last: u32| Prehashed::new((alloc::vec![Some(1_u32); MAX_CACHED_BYTES], last));
-        assert_eq!(large(1).0.1.len(), 8);
+        assert_eq!(large(1).0.hasher_input.len(), 8);
         assert_ne!(StableHasher::of(&large(1)), StableHasher::of(&large(2)));
     }
 

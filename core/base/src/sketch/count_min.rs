@@ -16,6 +16,9 @@ pub struct CountMin {
 
 const WIDTH_MAX: u32 = 1 << 20;
 const DEPTH_MAX: u32 = 16;
+/// Euler's number and its reciprocal, in millionths.
+const E_MILLIONTHS: u32 = 2_718_282;
+const INVERSE_E_MILLIONTHS: u64 = 367_879;
 
 impl CountMin {
     #[must_use]
@@ -27,12 +30,11 @@ impl CountMin {
     /// Sizes the sketch for ε = `error` and δ = `probability`, both in millionths.
     #[must_use]
     pub fn with_error_bound(error: u32, probability: u32) -> Self {
-        let width = 2_718_282_u32.div_ceil(error.max(1));
-        // Computes ln(1/δ) by repeated division, with extra precision so that rounding loses no
-        // row.
+        let width = E_MILLIONTHS.div_ceil(error.max(1));
+        // Find the smallest depth with e^-depth <= δ. The scale of 10^12 limits rounding error.
         let (mut depth, mut left) = (0, 1_000_000_000_000_u64);
         while left > u64::from(probability.max(1)) * 1_000_000 {
-            left = left / 1_000_000 * 367_879 + left % 1_000_000 * 367_879 / 1_000_000;
+            left = left / 1_000_000 * INVERSE_E_MILLIONTHS + left % 1_000_000 * INVERSE_E_MILLIONTHS / 1_000_000;
             depth += 1;
         }
         Self::new(width, depth)
@@ -87,7 +89,7 @@ mod tests {
             sketch.add(mix(key), 1);
         }
         let over = |key: usize| sketch.count(mix(key as u64)).checked_sub(truth[key]);
-        assert!((0..3_000).all(|key| over(key).is_some()), "never too low");
+        assert!((0..3_000).all(|key| over(key).is_some()), "an estimate is below the exact count");
         let far = (0..3_000).filter(|&key| over(key).is_some_and(|over| over > 300)).count();
         assert!(far <= 150, "{far}");
     }

@@ -129,7 +129,7 @@ impl SpaceSaving {
         self.index.0[slot] = counter_id + 1;
     }
 
-    /// The heaviest keys, heaviest first; equal ones by key.
+    /// The most frequent keys, by descending count and then by key.
     #[must_use]
     pub fn top(&self, limit: usize) -> Vec<&HeavyHitter> {
         let mut all: Vec<&HeavyHitter> = self.counters.iter().collect();

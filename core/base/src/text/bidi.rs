@@ -4,10 +4,10 @@ use alloc::string::String;
 
 use super::Line;
 
-/// FIRST STRONG ISOLATE and POP DIRECTIONAL ISOLATE.
-const ISOLATE: (char, char) = ('\u{2068}', '\u{2069}');
+const FIRST_STRONG_ISOLATE: char = '\u{2068}';
+const POP_DIRECTIONAL_ISOLATE: char = '\u{2069}';
 
-/// Letters from right to left: Hebrew, Arabic, Syriac, Thaana, N'Ko, Adlam and the scripts beside them.
+/// Whether `ch` is in a Unicode block of a right-to-left script, such as Hebrew or Arabic.
 fn is_rtl(ch: char) -> bool {
     matches!(ch, '\u{590}'..='\u{8ff}' | '\u{fb1d}'..='\u{fdff}' | '\u{fe70}'..='\u{fefc}'
         | '\u{10800}'..='\u{10fff}' | '\u{1e800}'..='\u{1efff}')
@@ -33,7 +33,7 @@ pub fn isolate_rtl(sentence: String) -> String {
     for ch in sentence.chars() {
         if is_rtl(ch) {
             if end.is_none() {
-                output.push(ISOLATE.0);
+                output.push(FIRST_STRONG_ISOLATE);
             }
             output.push(ch);
             end = Some(output.len());
@@ -42,12 +42,12 @@ pub fn isolate_rtl(sentence: String) -> String {
         // Spaces and punctuation do not end a run.
         let is_neutral = ch.is_whitespace() || matches!(ch, '.' | ',' | '-' | '\'' | '"');
         if !is_neutral && let Some(end) = end.take() {
-            output.insert(end, ISOLATE.1);
+            output.insert(end, POP_DIRECTIONAL_ISOLATE);
         }
         output.push(ch);
     }
     if let Some(end) = end {
-        output.insert(end, ISOLATE.1);
+        output.insert(end, POP_DIRECTIONAL_ISOLATE);
     }
     output
 }
@@ -72,7 +72,7 @@ mod tests {
     fn finds_bidi_controls() {
         let found = |text: &str| lines(text).iter().find_map(find_bidi_control);
         assert_eq!(found("title  a\u{202e}b"), Some('\u{202e}'));
-        assert_eq!(found("at 1s say \"a\u{2067}b\""), Some('\u{2067}'));
+        assert_eq!(found("at 1s caption \"a\u{2067}b\""), Some('\u{2067}'));
         assert_eq!(found("title  שלום\nload these \"مرحبا\""), None);
     }
 }

@@ -24,7 +24,7 @@ struct CellReader {
 }
 
 impl CellReader {
-    /// Picks the most frequent delimiter in the first row of `first`.
+    /// Picks the most frequent delimiter in the first row of `prefix`, the start of the input.
     fn new(first: &[u8]) -> Self {
         let (mut counts, mut quoted) = ([0_u32; DELIMITERS.len()], false);
         for byte in first {
@@ -95,7 +95,7 @@ pub struct RowReader {
 }
 
 impl RowReader {
-    /// `first` is a prefix of the input, used to detect the delimiter.
+    /// `prefix` is the start of the input, used to detect the delimiter.
     #[must_use]
     pub fn new(first: &[u8]) -> Self {
         Self { cells: CellReader::new(first), row: Vec::new(), complete: false }
@@ -128,16 +128,15 @@ pub struct ColumnReader {
     target: usize,
     /// Header to look for; cleared after the first row.
     name: Option<String>,
-    /// The number of the next cell in its row.
+    /// Zero-based column index of the next cell.
     at: usize,
-    /// How many rows have ended.
     rows: usize,
     first_multiline_row: Option<usize>,
 }
 
 impl ColumnReader {
-    /// Selects a column by one-based number or by name; the latter skips the header row. `first` is
-    /// a prefix of the input.
+    /// Selects a column by one-based number or by name; the latter skips the header row. `prefix`
+    /// is the start of the input, used to detect the delimiter.
     #[must_use]
     pub fn new(first: &[u8], column: &str) -> Self {
         let number = column.parse::<usize>().ok();
@@ -195,7 +194,7 @@ impl ColumnReader {
     }
 }
 
-/// The cells of one column of a whole table that are not empty.
+/// The non-empty cells of one column of a complete CSV file.
 pub fn column_of<'b>(table: &'b [u8], column: &str) -> impl Iterator<Item = Vec<u8>> + use<'b> {
     let (mut column, mut rest) = (ColumnReader::new(table, column), table);
     core::iter::from_fn(move || column.next(&mut rest, true).map(<[u8]>::to_vec))
@@ -249,7 +248,7 @@ mod tests {
         }
     }
 
-    /// A byte order mark, semicolons, lines that end in two bytes, quotation marks, and cells of two lines.
+    /// Covers a byte order mark, semicolon delimiters, CRLF, escaped quotes and a multi-line cell.
     const TABLE: &str = "\u{feff}\"id\";user id;city\r\n1; ann ;Oslo\r\n\
                          2;\"bob; \"\"the\r\n2nd\"\" \";Rome\r\n\r\n3;;\"Bonn\"";
 
@@ -267,7 +266,7 @@ mod tests {
 
     #[test]
     fn column_ignores_chunk_boundaries() {
-        // The byte order mark comes whole.
+        // Start at 3: the byte order mark must not be split across chunks.
         for at in 3..=TABLE.len() {
             let (first, second) = TABLE.as_bytes().split_at(at);
             let (mut column, mut found) =
@@ -305,10 +304,10 @@ mod tests {
 
     #[test]
     fn round_trips() {
-        let row = ["a;b;c;d;e;f\t", "say \"a\"", "", "two\r\nlines", " c"];
+        let row = ["a;b;c;d;e;f\t", "caption \"a\"", "", "two\r\nlines", " c"];
         let mut table = Vec::new();
         push_row(&mut table, row);
-        assert!(table.starts_with(b"\"a;b;c;d;e;f\t\",\"say \"\"a\"\"\",,"));
+        assert!(table.starts_with(b"\"a;b;c;d;e;f\t\",\"caption \"\"a\"\"\",,"));
         for (number, cell) in row.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let found: Vec<_> = column_of(&table, &alloc::format!("{}", number + 1)).collect();
             assert_eq!(found, [cell.as_bytes()]);

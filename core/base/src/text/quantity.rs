@@ -52,8 +52,8 @@ pub fn unknown_unit_hint(word: &str) -> Option<&'static str> {
     let unit = number.trim_start_matches(|c: char| c.is_ascii_digit() || matches!(c, '.' | '_'));
     let unknown = unit.len() < number.len() && !UNITS.iter().any(|(name, _, _)| *name == unit);
     (unknown && unit.starts_with(char::is_alphabetic)).then_some(
-        " Units of time are us, ms, s and min; of bytes B, kB, MB and GB; of what comes in a second /s, B/s, \
-         kB/s, MB/s and GB/s; of shares % and ppm; k is a thousand.",
+        "valid units: us, ms, s, min (time); B, kB, MB, GB (size); /s, B/s, kB/s, MB/s, GB/s \
+         (rate); %, ppm (fraction); k (thousand)",
     )
 }
 
@@ -113,7 +113,7 @@ mod tests {
     fn unknown_unit_gets_hint() {
         for word in ["1h", "-1.5sec", "3m", "10kb/s"] {
             let units = unknown_unit_hint(word).unwrap_or_default();
-            assert!(units.contains("us, ms, s and min"), "{word}: {units}");
+            assert!(units.contains("us, ms, s, min"), "{word}: {units}");
         }
         for word in ["", "h", "1", "1s", "1..2s", "99999999999999999999", "--", "5%%"] {
             assert_eq!(unknown_unit_hint(word), None, "{word}");

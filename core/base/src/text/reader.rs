@@ -8,28 +8,34 @@ use crate::{DelayDistribution, Duration};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::ops::Range;
 
 /// A diagnostic has been recorded and the statement is skipped.
 #[derive(Clone, Copy, Debug)]
 pub struct ErrorReported;
 
+/// Spelling suggestions stop after this many diagnostics.
 const MAX_SUGGESTIONS: usize = 50;
+/// Maximum number of alternatives listed for an unknown keyword.
+const MAX_LISTED_KEYWORDS: usize = 12;
 
 pub type ParseResult<T> = Result<T, ErrorReported>;
 
 /// A cursor over the tokens of a statement.
+///
+/// Every `expected` argument is a noun phrase for error messages, such as "a shard count".
 #[derive(Debug)]
 pub struct Reader<'l, 't> {
     line: &'l Line<'t>,
     position: usize,
-    /// End position and length of the last name list.
-    last_names: (usize, usize),
+    /// Token positions of the most recent list read by `names`.
+    last_names: Range<usize>,
     diagnostics: &'l mut Vec<Diagnostic>,
 }
 
 impl<'l, 't> Reader<'l, 't> {
     pub fn new(line: &'l Line<'t>, diagnostics: &'l mut Vec<Diagnostic>) -> Self {
-        Self { line, position: 0, last_names: (0, 0), diagnostics }
+        Self { line, position: 0, last_names: 0..0, diagnostics }
     }
 
     #[must_use]
@@ -120,22 +126,38 @@ impl<'l, 't> Reader<'l, 't> {
         Err(ErrorReported)
     }
 
+    /// Rejects the last token read with "expected X, found Y".
+    pub fn expected<T>(&mut self, expected: &str) -> ParseResult<T> {
+        match self.position.checked_sub(1).and_then(|index| self.line.tokens.get(index)) {
+            Some(token) => self.fail(format!("expected {expected}, found `{}`", token.raw)),
+            None => self.missing(expected),
+        }
+    }
+
+    /// Rejects the next token, or the end of the line, with "expected X, found Y".
+    pub fn expected_next<T>(&mut self, expected: &str) -> ParseResult<T> {
+        match self.next_token() {
+            Some(_) => self.expected(expected),
+            None => self.missing(expected),
+        }
+    }
+
     /// Reports an unknown keyword and suggests the closest one.
     pub fn unknown<T>(
         &mut self,
-        expected: &str,
+        kind: &str,
         token: Token<'_>,
         keywords: &[KeywordDoc],
     ) -> ParseResult<T> {
         let suggestion = self.suggest(token.raw, keywords);
         let message = match suggestion {
             Some(word) => {
-                format!("There is no {expected} \"{}\". Did you mean \"{word}\"?", token.raw)
+                format!("unknown {kind} `{}`; did you mean `{word}`?", token.raw)
             }
             None => {
-                let examples: Vec<&str> = keywords.iter().map(|(word, _)| *word).take(12).collect();
+                let examples: Vec<&str> = keywords.iter().map(|(word, _)| *word).take(MAX_LISTED_KEYWORDS).collect();
                 format!(
-                    "There is no {expected} \"{}\". Some that there are: {}.",
+                    "unknown {kind} `{}`; expected one of: {}",
                     token.raw,
                     examples.join(", ")
                 )
@@ -156,18 +178,20 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn fail_not_one_of<T>(&mut self, word: &str, keywords: &[&str]) -> ParseResult<T> {
         let within_limit = self.diagnostics.len() < MAX_SUGGESTIONS;
         let suggestion = within_limit.then(|| nearest(word, keywords.iter().copied())).flatten();
-        let mut message = format!("\"{word}\" is not one of: {}.", keywords.join(", "));
+        let mut message = format!("expected one of `{}`, found `{word}`", keywords.join("`, `"));
         if let Some(suggestion) = suggestion {
-            message += &format!(" Did you mean \"{suggestion}\"?");
+            message += &format!("; did you mean `{suggestion}`?");
         }
         let span = self.span();
         self.error_at(span, message, suggestion);
         Err(ErrorReported)
     }
 
-    /// Reads one of `keywords`. A preceding name list swallows misspelled keywords, so on failure
-    /// its last name is blamed if it precedes a number or the end and does not look like a node
-    /// name.
+    /// Reads one of `keywords`.
+    ///
+    /// In `n1 latncy 5ms`, `names` has already consumed the misspelled keyword as a node name. The
+    /// error therefore points at the previous token if it does not look like a node name and is
+    /// followed by a value or the end of the line.
     pub fn option(&mut self, keywords: &[&str]) -> ParseResult<&'t str> {
         let next = self.peek();
         if let Some(token) = next.filter(|token| keywords.contains(&token.raw)) {
@@ -182,7 +206,7 @@ impl<'l, 't> Reader<'l, 't> {
             number
                 && token.kind == TokenKind::Word
                 && !token.raw.ends_with(|c: char| c.is_ascii_digit())
-                && (self.last_names.0 == self.position && self.last_names.1 > 1
+                && (self.last_names.end == self.position && self.last_names.len() > 1
                     || nearest(token.raw, keywords.iter().copied()).is_some())
         });
         match (misspelt, next) {
@@ -191,14 +215,14 @@ impl<'l, 't> Reader<'l, 't> {
                 self.position += 1;
                 self.fail_not_one_of(token.raw, keywords)
             }
-            (None, None) => self.missing(&format!("one of {}", keywords.join(", "))),
+            (None, None) => self.missing(&format!("one of `{}`", keywords.join("`, `"))),
         }
     }
 
     pub fn word(&mut self, expected: &str) -> ParseResult<&'t str> {
         match self.next_token() {
             Some(token) if token.kind == TokenKind::Word => Ok(token.raw),
-            Some(token) => self.fail(format!("Here should be {expected}, not {}.", token.raw)),
+            Some(_) => self.expected(expected),
             None => self.missing(expected),
         }
     }
@@ -207,7 +231,7 @@ impl<'l, 't> Reader<'l, 't> {
     pub fn text(&mut self, expected: &str) -> ParseResult<&'t str> {
         match self.next_token() {
             Some(token) if token.kind != TokenKind::Punct => Ok(token.unquoted()),
-            Some(token) => self.fail(format!("Here should be {expected}, not {}.", token.raw)),
+            Some(_) => self.expected(expected),
             None => self.missing(expected),
         }
     }
@@ -215,7 +239,7 @@ impl<'l, 't> Reader<'l, 't> {
     fn missing<T>(&mut self, expected: &str) -> ParseResult<T> {
         let (_, end) = self.statement_span();
         let start = self.line.tokens.last().map_or(self.line.start, |token| token.start);
-        self.error_at((start, end), format!("Something is missing here: {expected}."), None);
+        self.error_at((start, end), format!("expected {expected}, found end of line"), None);
         Err(ErrorReported)
     }
 
@@ -234,17 +258,21 @@ impl<'l, 't> Reader<'l, 't> {
         match read {
             Some(quantity) => Ok(quantity),
             None => {
-                let next = self.peek().filter(|it| quantity(it.raw).is_some());
-                if let Some(number) = next.filter(|_| expected.contains(word)) {
-                    return self.fail(format!("The number comes first: {} {word}.", number.raw));
-                }
-                let units = unknown_unit_hint(word).unwrap_or_default();
-                self.fail(format!("{word} is not {expected}.{units}"))
+                // Detect swapped tokens, such as `nodes 5` for `5 nodes`.
+                let following_count = self.peek().filter(|token| {
+                    token.raw.parse::<u64>().is_ok() && word.chars().all(char::is_alphabetic)
+                });
+                let hint = match (following_count, unknown_unit_hint(word)) {
+                    (Some(count), _) => format!("; did you mean `{} {word}`?", count.raw),
+                    (None, Some(units)) => format!("; {units}"),
+                    (None, None) => String::new(),
+                };
+                self.fail(format!("expected {expected}, found `{word}`{hint}"))
             }
         }
     }
 
-    /// Reads a quantity of one unit, not negative, in millionths.
+    /// Reads a non-negative quantity of the given dimension, in millionths.
     pub fn amount(&mut self, expected: &str, unit: Unit) -> ParseResult<u64> {
         let quantity = self.quantity(expected)?;
         if quantity.unit == unit
@@ -252,64 +280,63 @@ impl<'l, 't> Reader<'l, 't> {
         {
             return Ok(millionths);
         }
-        self.fail(format!("This should be {expected}."))
+        self.expected(expected)
     }
 
     pub fn duration(&mut self, expected: &str) -> ParseResult<Duration> {
-        self.amount(&format!("{expected}, such as 150ms"), Unit::Time).map(Duration)
+        self.amount(&format!("{expected} such as `150ms`"), Unit::Time).map(Duration)
     }
 
     /// Reads a fraction of at most 100%, in millionths.
     pub fn fraction(&mut self, expected: &str) -> ParseResult<u32> {
-        match self.amount(&format!("{expected}, such as 5%"), Unit::Share)? {
+        match self.amount(&format!("{expected} such as `5%`"), Unit::Share)? {
             fraction @ 0..=1_000_000 => Ok(fraction as u32),
-            _ => self.fail(String::from("A share is at most 100%.")),
+            _ => self.expected(&format!("{expected} from 0% to 100%")),
         }
     }
 
-    /// Reads a whole number within limits.
+    /// Reads an integer in `low..=high`.
     pub fn count(&mut self, expected: &str, low: u64, high: u64) -> ParseResult<u64> {
-        let millionths = self.amount(&format!("{expected}, a whole number"), Unit::Plain)?;
+        let millionths = self.amount(expected, Unit::Plain)?;
         let count = millionths / 1_000_000;
         if !millionths.is_multiple_of(1_000_000) || !(low..=high).contains(&count) {
-            return self.fail(format!("This should be {expected}: {low} to {high}."));
+            return self.expected(&format!("{expected} from {low} to {high}"));
         }
         Ok(count)
     }
 
-    /// Reads a size in bytes.
+    /// Reads a size of at most `high` bytes.
     pub fn bytes(&mut self, expected: &str, high: u64) -> ParseResult<u64> {
         let quantity = self.quantity(expected)?;
         let fits = matches!(quantity.unit, Unit::Bytes | Unit::Plain);
         match u64::try_from(quantity.millionths / 1_000_000) {
             Ok(bytes) if fits && bytes <= high => Ok(bytes),
-            _ => self
-                .fail(format!("This should be {expected}, such as 1kB, and at most {high} bytes.")),
+            _ => self.expected(&format!("{expected} such as `1kB` (at most {high} bytes)")),
         }
     }
 
     /// Reads a nonzero rate in bytes per second.
     pub fn byte_rate(&mut self, expected: &str) -> ParseResult<u64> {
-        match self.amount(&format!("{expected}, such as 20MB/s"), Unit::ByteRate)? / 1_000_000 {
-            0 => self.fail(String::from("A bandwidth is at least 1B/s.")),
+        match self.amount(&format!("{expected} such as `20MB/s`"), Unit::ByteRate)? / 1_000_000 {
+            0 => self.expected(&format!("{expected} of at least `1B/s`")),
             rate => Ok(rate),
         }
     }
 
-    /// Reads a distribution of times: `5ms`, `1ms..3ms`, `normal 10ms 2ms`, `longtail 10ms p99 80ms`.
+    /// Reads a delay distribution: `5ms`, `1ms..3ms`, `normal 10ms 2ms`, `longtail 10ms p99 80ms`.
     pub fn distribution(&mut self, expected: &str) -> ParseResult<DelayDistribution> {
         match self.peek_text() {
             "normal" => {
                 self.position += 1;
-                let mean = self.duration("the mean")?;
-                let deviation = self.duration("the deviation")?;
+                let mean = self.duration("a mean")?;
+                let deviation = self.duration("a standard deviation")?;
                 Ok(DelayDistribution::Normal { mean, deviation })
             }
             "longtail" => {
                 self.position += 1;
-                let median = self.duration("the median")?;
+                let median = self.duration("a median")?;
                 self.accept("p99");
-                let p99 = self.duration("the 99th percentile")?;
+                let p99 = self.duration("a 99th percentile")?;
                 Ok(DelayDistribution::Longtail { median, p99 })
             }
             "uniform" => {
@@ -325,7 +352,7 @@ impl<'l, 't> Reader<'l, 't> {
                             Duration(high.millionths as u64),
                         ))
                     }
-                    _ => self.fail(format!("{word} is not {expected}, such as 1ms..3ms.")),
+                    _ => self.expected(&format!("{expected} such as `1ms..3ms`")),
                 }
             }
             _ => Ok(DelayDistribution::Constant(self.duration(expected)?)),
@@ -349,21 +376,22 @@ impl<'l, 't> Reader<'l, 't> {
             self.position += 1;
             names.push(String::from(token.raw));
         }
-        self.last_names = (self.position, names.len());
-        if names.is_empty() { self.missing(expected) } else { Ok(names) }
+        self.last_names = self.position - names.len()..self.position;
+        if names.is_empty() { self.expected_next(expected) } else { Ok(names) }
     }
 
     /// Reports an error if tokens remain.
     pub fn finish(&mut self) {
         if let Some(token) = self.peek() {
             let word = token.raw.trim_matches('"');
-            let message = format!("I do not know what to do with \"{word}\" here.");
+            let message = format!("expected end of line, found `{word}`");
             self.error_at((token.start, token.end()), message, None);
         }
     }
 }
 
-const NAME_TERMINATORS: [&str; 24] = [
+/// Option keywords that end a list of node names.
+const NAME_TERMINATORS: [&str; 26] = [
     "none",
     "learner",
     "learners",
@@ -379,14 +407,16 @@ const NAME_TERMINATORS: [&str; 24] = [
     "lie",
     "honest",
     "depth",
-    "grouped",
+    "group-commit",
+    "grouped", // Legacy alias of `group-commit`.
     "single",
     "size",
     "full",
     "fails",
     "message",
     "entry",
-    "card",
+    "nic",
+    "card", // Legacy alias of `nic`.
     "weight",
 ];
 

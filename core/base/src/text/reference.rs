@@ -26,7 +26,7 @@ impl ReferenceSection {
         examples.split(',').next().filter(|it| it.contains(keyword)).unwrap_or(keyword)
     }
 
-    /// `line` builds the example statement for each keyword.
+    /// `build_example` builds the example statement for each keyword.
     #[must_use]
     pub fn new(
         title: &'static str,

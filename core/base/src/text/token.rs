@@ -54,7 +54,7 @@ pub struct Line<'t> {
     pub rest: String,
     /// End offset of `rest`; 0 for other keywords.
     pub rest_end: u32,
-    /// Its comment, without `#`.
+    /// The trailing comment, without `#`.
     pub comment: Option<String>,
 }
 
@@ -191,7 +191,7 @@ mod tests {
     #[test]
     fn quoting_round_trips() {
         for value in ["x", "user:1", "a:", "a->b", "1..2", "a b", "#", "", "a,b", "שלום"] {
-            let text = alloc::format!("put {} x", quote_if_needed(value).expect("it can be said"));
+            let text = alloc::format!("put {} x", quote_if_needed(value).expect("the value should be quotable"));
             let lines = lines(&text);
             let [_, token, _] = lines[0].tokens[..] else { panic!("{text}") };
             assert_eq!(token.unquoted(), value);
@@ -205,10 +205,10 @@ mod tests {
 
     #[test]
     fn tokenizes_words_punctuation_and_strings() {
-        let lines = lines("at 1s c1: cut n1->n2|n3,x \"a b\" # why\n  more\n\n# only");
+        let lines = lines("at 1s c1: partition n1->n2|n3,x \"a b\" # why\n  more\n\n# only");
         let raw: Vec<&str> = lines[0].tokens.iter().map(|token| token.raw).collect();
         let expected = [
-            "at", "1s", "c1", ":", "cut", "n1", "->", "n2", "|", "n3", ",", "x", "\"a b\"", "more",
+            "at", "1s", "c1", ":", "partition", "n1", "->", "n2", "|", "n3", ",", "x", "\"a b\"", "more",
         ];
         assert_eq!(raw, expected);
         assert_eq!(lines[0].comment.as_deref(), Some("why"));

@@ -1,5 +1,7 @@
 //! Classification of dependency cycles (Adya, 1999), with Elle's names.
 //!
+//! An edge is a write dependency (`ww`), a read dependency (`wr`) or an anti-dependency (`rw`).
+//!
 //! - G0: only `ww` edges.
 //! - G1c: `ww` and `wr` edges.
 //! - G-single: exactly one `rw`.
@@ -7,7 +9,8 @@
 //! - G2: any number of `rw`.
 //! - G-cursor: one `rw`, otherwise `ww`, all on one key.
 //! - G-monotonic: one `rw`; a statement misses a write that an earlier statement depends on.
-//! - G-MSR: the same within one statement, which therefore did not read a snapshot.
+//! - G-MSR (monotonic snapshot read): the same within one statement, which therefore did not read
+//!   a snapshot.
 //!
 //! The suffix `-item` marks cycles without predicate edges; `-process` and `-realtime` mark those
 //! that need session or real-time order.
@@ -19,6 +22,7 @@ use super::graph::{EdgeKind, EdgeKinds};
 
 pub(super) struct CycleClass {
     /// Anomaly names: with data edges only, with session order, with real-time order.
+    /// An empty name means that the variant is not searched for.
     pub(super) names: [&'static str; 3],
     /// Kind of the required first edge.
     pub(super) first: EdgeKind,

@@ -1,5 +1,8 @@
 //! Cycle detection by breadth-first search within strongly connected components, smallest component
 //! first. Reports one short cycle per anomaly class.
+//!
+//! The search runs over (node, path state) pairs. The path state is a small automaton that enforces
+//! the class's `CycleShape`. *Hubs* are the graph's synthetic, non-transaction nodes (see `graph`).
 
 use super::Anomaly;
 use super::class::{CLASSES, CycleShape, DATA_EDGES};
@@ -14,6 +17,8 @@ use alloc::vec::Vec;
 /// `SECOND_RW`: the path has a second `rw`.
 const AFTER_RW: u8 = 1;
 const SECOND_RW: u8 = 2;
+/// Number of combinations of the path state bits.
+const PATH_STATES: usize = 4;
 
 /// Edges traversed before the search gives up.
 const MAX_WORK: u64 = 200_000_000;
@@ -91,8 +96,10 @@ struct CycleSearch<'g> {
     kinds: EdgeKinds,
     shape: CycleShape,
     /// Generation of the last visit, by node and path state.
-    visited: Vec<[u32; 4]>,
-    predecessor: Vec<[(u32, u8); 4]>,
+    visited: Vec<[u32; PATH_STATES]>,
+    /// (incoming edge index, previous path state), by node and path state.
+    predecessor: Vec<[(u32, u8); PATH_STATES]>,
+    /// Incremented for each search, so that `visited` never needs clearing.
     generation: u32,
     /// Component ID by node.
     component: Vec<u32>,
@@ -108,8 +115,8 @@ impl<'g> CycleSearch<'g> {
             graph,
             kinds,
             shape,
-            visited: alloc::vec![[0; 4]; nodes],
-            predecessor: alloc::vec![[(0, 0); 4]; nodes],
+            visited: alloc::vec![[0; PATH_STATES]; nodes],
+            predecessor: alloc::vec![[(0, 0); PATH_STATES]; nodes],
             generation: 0,
             component: alloc::vec![0; nodes],
             component_id: 0,
@@ -235,6 +242,7 @@ impl<'g> CycleSearch<'g> {
         None
     }
 
+    /// Follows predecessors back from `end`, a (node, path state) pair.
     fn reconstruct_path(&self, first: Edge, start: u8, end: (u32, u8), last: Edge) -> Vec<Edge> {
         let (mut node, mut state) = end;
         let mut edges = Vec::from([last]);

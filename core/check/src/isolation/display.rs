@@ -23,14 +23,14 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
         }
         let (key, value) = (history.symbols.display(edge.key), history.symbols.display(edge.value));
         let relation = match edge.kind {
-            EdgeKind::Ww => format!("has its write of {key} replaced by"),
+            EdgeKind::Ww => format!("wrote {key}, which was overwritten by"),
             EdgeKind::Wr => format!("wrote {key} = {value}, which was read by"),
-            EdgeKind::Rw if edge.value == ABSENT => format!("did not see {key} as written by"),
-            EdgeKind::Rw => format!("read {key} up to {value}, which was replaced by"),
-            EdgeKind::PredicateRw => format!("did not find {key} = {value} as written by"),
-            EdgeKind::Process => String::from("was before, of the same client,"),
+            EdgeKind::Rw if edge.value == ABSENT => format!("missed the write of {key} by"),
+            EdgeKind::Rw => format!("read {key} = {value}, which was overwritten by"),
+            EdgeKind::PredicateRw => format!("ran a predicate read that missed {key} = {value}, written by"),
+            EdgeKind::Process => String::from("ran in the same session before"),
             EdgeKind::Realtime | EdgeKind::FromHub => {
-                String::from("had ended before the beginning of")
+                String::from("completed before the start of")
             }
         };
         let (first, second) = (display_id(edge.from), display_id(to));
@@ -38,11 +38,11 @@ pub(super) fn describe_cycle(history: &TxnHistory, name: &'static str, edges: &[
             edge.source().filter(|it| edge.kind == EdgeKind::Ww || ![edge.from, to].contains(it));
         let reasons = match (edge.kind, source.map(display_id)) {
             (EdgeKind::Rw | EdgeKind::PredicateRw, Some(writer)) => Vec::from([
-                format!("wr: T{first} read the {key} of T{writer}"),
+                format!("wr: T{first} read T{writer}'s write of {key}"),
                 format!("ww: T{second} wrote {key} after T{writer}"),
             ]),
             (EdgeKind::Ww, Some(reader)) => {
-                Vec::from([format!("what T{reader} read of {key} shows that order")])
+                Vec::from([format!("order inferred from T{reader}'s read of {key}")])
             }
             _ => Vec::new(),
         };

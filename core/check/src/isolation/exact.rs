@@ -78,6 +78,7 @@ fn galloping_search<T>(items: &[T], hint: &Cell<usize>, is_before: impl Fn(&T) -
 }
 
 impl VersionChain {
+    /// The version with this number, and whether it is its writer's final one.
     fn find(&self, number: u64) -> Option<(Version, bool)> {
         let at = galloping_search(&self.all, &self.hints[0], |(it, _)| it.number < number);
         self.all.get(at).filter(|(it, _)| it.number == number).copied()
@@ -94,6 +95,7 @@ struct ExactChecker<'h> {
     versions: BTreeMap<Symbol, Rc<VersionChain>>,
     graph: DependencyGraph,
     anomalies: Vec<Anomaly>,
+    /// Per transaction, the number of statements checked so far.
     statement_counts: Vec<u32>,
 }
 
@@ -191,10 +193,15 @@ impl ExactChecker<'_> {
         }
     }
 
-    fn report(&mut self, name: &'static str, (key, by): (Symbol, [u32; 2]), description: String) {
+    /// Reports the first anomaly of each name, with a `wr` edge on `key` between two transactions.
+    fn report(
+        &mut self,
+        name: &'static str,
+        (key, [from, to]): (Symbol, [u32; 2]),
+        description: String,
+    ) {
         if !self.anomalies.iter().any(|it| it.name == name) {
             let key = String::from(self.history.symbols.display(key));
-            let [from, to] = by;
             let link = DependencyEdge {
                 from,
                 to,
@@ -223,16 +230,16 @@ impl ExactChecker<'_> {
         }
     }
 
-    fn check_read<F: Fn(Symbol, Symbol) -> bool>(&mut self, check_read: &StatementRead<F>) {
+    fn check_read<F: Fn(Symbol, Symbol) -> bool>(&mut self, statement: &StatementRead<F>) {
         let all: Vec<Symbol>;
-        let keys = match &check_read.keys {
+        let keys = match &statement.keys {
             Some(keys) => keys,
             None => {
                 all = self.versions.keys().copied().collect();
                 &all
             }
         };
-        let mut seen = Cow::from(&check_read.seen);
+        let mut seen = Cow::from(&statement.seen);
         if !seen.is_sorted() {
             seen.to_mut().sort();
         }
@@ -244,12 +251,12 @@ impl ExactChecker<'_> {
             // A transaction that reinserts a row it can still see observes two versions of the key.
             let is_older_match = |number: &u64| {
                 let is_match =
-                    |it: &Version| it.value != ABSENT && (check_read.predicate)(key, it.value);
+                    |it: &Version| it.value != ABSENT && (statement.predicate)(key, it.value);
                 Some(*number) != newest && chain.find(*number).is_some_and(|(it, _)| is_match(&it))
             };
             let others: Vec<u64> = seen.filter(is_older_match).collect();
             for seen in others.into_iter().map(Some).chain([newest]) {
-                self.check_key_read(check_read, (key, &chain), seen);
+                self.check_key_read(statement, (key, &chain), seen);
             }
         }
     }
@@ -281,11 +288,12 @@ impl ExactChecker<'_> {
         let first = installed.first().filter(|it| it.writer.is_none() && is_match(it.value));
         if version.is_none() && first.is_some() {
             let (row, reader) = (self.history.symbols.display(key), self.name(statement.reader));
-            let description = format!("{reader} saw no {row}, which was there all the time");
+            let description = format!("{reader} read {row} as absent, although it exists in the initial state");
             self.report("unwritten-read", (key, [statement.reader, statement.reader]), description);
             if statement.keys.is_none() && installed.iter().all(|it| is_match(it.value)) {
                 let description =
-                    format!("a search of {reader} missed {row}, though each of its versions fits");
+                    format!("a predicate read by {reader} missed {row}, although all of its \
+                     versions match");
                 self.report(
                     "predicate-read-miss",
                     (key, [statement.reader, statement.reader]),
@@ -310,6 +318,8 @@ impl ExactChecker<'_> {
     }
 
     /// Orders the reader after the writer of the version it saw and before the next writer.
+    /// `past` and `future` are the installed versions up to and after the one seen; `uninstalled` is
+    /// the version seen if it was intermediate or rolled back.
     fn add_read_edges<F: Fn(Symbol, Symbol) -> bool>(
         &mut self,
         statement: &StatementRead<F>,
@@ -358,10 +368,10 @@ impl ExactChecker<'_> {
         let about = (version.key, [by, reader]);
         let outcome = self.history.transactions.get(by as usize).map(|it| it.outcome);
         if outcome == Some(TxnOutcome::Aborted) || !version.is_retained {
-            let symbols = format!("{}, which {} wrote and then took back", read, self.name(by));
+            let symbols = format!("{}, which {} wrote and then rolled back", read, self.name(by));
             self.report("G1a", about, symbols);
         } else if !is_last && self.has_committed(version.writer) {
-            let symbols = format!("{}, and {} was not through with it", read, self.name(by));
+            let symbols = format!("{}, an intermediate write of {}", read, self.name(by));
             self.report("G1b", about, symbols);
         }
     }
@@ -372,6 +382,7 @@ impl ExactChecker<'_> {
         versions: &[Version],
         statements: &[StatementRead<F>],
     ) {
+        // (key, overwritten transaction, overwriting transaction).
         let mut lost: Option<(Symbol, u32, u32)> = None;
         // Each transaction's highest version number bounds the search for its write.
         let mut last = alloc::vec![0; self.history.transactions.len()];
@@ -398,7 +409,7 @@ impl ExactChecker<'_> {
         if let Some((key, other, by)) = lost {
             let (other_name, name) = (self.name(other), self.name(by));
             let description = format!(
-                "{name} read {} before {other_name} wrote it, and then wrote over that",
+                "{name} read {} before {other_name} wrote it, then overwrote that write",
                 self.history.symbols.display(key)
             );
             let key = String::from(self.history.symbols.display(key));

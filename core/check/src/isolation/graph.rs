@@ -151,6 +151,7 @@ impl DependencyGraph {
     /// Adds session and real-time edges between the included transactions.
     pub(super) fn add_order_edges(&mut self, all: &[Transaction], include: impl Fn(usize) -> bool) {
         let mut last: BTreeMap<Symbol, u32> = BTreeMap::new();
+        // (time, is return, transaction index).
         let mut events: Vec<(u32, bool, u32)> = Vec::new();
         for (at, transaction) in (0..).zip(all) {
             if !include(at as usize) {

@@ -5,7 +5,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-/// A read or write within a transaction, as (key, value).
+/// A read or write within a transaction (Elle's "micro-operation").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MicroOp {
     Append(Symbol, Symbol),

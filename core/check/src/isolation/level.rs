@@ -117,10 +117,12 @@ pub fn weakest(violated: &[Level]) -> Vec<Level> {
     rules.map(|it| it.level).collect()
 }
 
-/// Elle's severity graph, with Adya's cases of G-single: a history with the first anomaly has the others, too.
+/// Elle's anomaly implication graph, extended with Adya's special cases of G-single. A history that
+/// exhibits an entry's first anomaly also exhibits the listed ones.
 ///
-/// G-SIb and G-SI depend on the start points that a database chose, which no history tells. They are named where every
-/// choice has them: G-SIb with G-single, G-SI with G-nonadjacent (Cerone and Gotsman, 2016).
+/// G-SIb and G-SI depend on the snapshot start points that the database chose, which a history does
+/// not record. They are reported only if they occur for every possible choice: G-single implies
+/// G-SIb, and G-nonadjacent implies G-SI (Cerone and Gotsman, 2016).
 const IMPLIES: [(&str, &[&str]); 18] = [
     ("G0", &["G1c"]),
     ("G1a", &["G1"]),
@@ -157,7 +159,7 @@ pub fn implied(anomaly: &str) -> Vec<String> {
         }
         at += 1;
     }
-    // Start points have no variants by process or real time.
+    // G-SI and G-SIb have no `-process` or `-realtime` variants.
     all[1..]
         .iter()
         .filter(|name| order.is_empty() || !name.starts_with("G-SI"))

@@ -9,7 +9,8 @@ use alloc::vec::Vec;
 use shardlab_base::Rng;
 
 /// Checks sequential transactions in shorthand. `0 ok a1:1 r2:[]`: process 0 appends 1 to key 1,
-/// reads an empty key 2 and commits.
+/// reads an empty key 2 and commits. `w1:2` writes 2 to register 1. Process `-` stands for a new
+/// process. Keys hold lists if `is_list_append`, and registers otherwise.
 fn check_history(lines: &[&str], list: bool) -> IsolationReport {
     let mut text = String::new();
     for (at, line) in lines.iter().enumerate() {
@@ -32,7 +33,7 @@ fn check_history(lines: &[&str], list: bool) -> IsolationReport {
             );
         }
     }
-    check(&transactions(text.as_bytes(), list).expect("a history"))
+    check(&transactions(text.as_bytes(), list).expect("history should parse"))
 }
 
 fn names(found: &IsolationReport) -> Vec<&'static str> {
@@ -99,7 +100,7 @@ fn describes_cycle_edges() {
     assert_eq!(cycle.len(), 2, "{report:?}");
     assert_eq!(
         report.anomalies[0].description,
-        "T1 did not see 1 as written by T2; T2 did not see 2 as written by T1"
+        "T1 missed the write of 1 by T2; T2 missed the write of 2 by T1"
     );
 }
 
@@ -171,7 +172,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
     let mut all = Vec::new();
     for number in 0..count {
         let mut snapshot = state.clone();
-        // Read from a stale snapshot.
+        // With probability 40% (given in millionths), read from a stale snapshot.
         if rng.bernoulli(400_000) {
             snapshot
                 .iter_mut()
@@ -224,6 +225,7 @@ fn random_history(rng: &mut Rng) -> TxnHistory {
 #[test]
 fn matches_brute_force_given_full_version_order() {
     let mut rng = Rng::derive(7, 7);
+    // Histories that are not serializable, only serializable, and strictly serializable.
     let mut counts = [0; 3];
     for round in 0..20_000 {
         let history = random_history(&mut rng);
@@ -275,8 +277,8 @@ fn inferred_edges_report_premises() {
     let report =
         check_history(&["- ok a1:1", "- ok a1:2", "- ok r1:[1] a1:3", "- ok r1:[1,2,3]"], true);
     let super::Anomaly { cycle, links, .. } = &report.anomalies[0];
-    assert_eq!(cycle[0].reasons, ["wr: T3 read the 1 of T1", "ww: T2 wrote 1 after T1"]);
-    assert_eq!(cycle[1].reasons, ["what T4 read of 1 shows that order"]);
+    assert_eq!(cycle[0].reasons, ["wr: T3 read T1's write of 1", "ww: T2 wrote 1 after T1"]);
+    assert_eq!(cycle[1].reasons, ["order inferred from T4's read of 1"]);
     let ends = links[0].premises().map(|both| both.map(|it| (it.from, it.to)));
     assert_eq!((ends, links[1].premises()), (Some([(0, 2), (0, 1)]), None));
     let report = check_history(&["- ok w1:1", "- ok r1:1 w1:2 w2:1", "- ok r1:1 r2:1"], false);
@@ -290,7 +292,8 @@ fn long_read_skew_chain_fits_work_limit() {
     let mut history = TxnHistory::default();
     let mut intern = |number: u32| history.symbols.intern(&format!("{number}"));
     for at in 0..15_000 {
-        // Each writer builds on the one before; each reader misses one writer, and then sees the next.
+        // Each writer reads the previous writer's key. Each reader misses one writer but sees the
+        // next.
         let [before, own, next] = [at, at + 1, at + 2].map(&mut intern);
         let writer = [
             MicroOp::ReadRegister(before, if at == 0 { ABSENT } else { before }),

@@ -1,5 +1,6 @@
 //! Infers version orders and dependencies from reads, and detects the anomalies that need no cycle
-//! search.
+//! search, as in Elle (Kingsbury and Alvaro, 2020). A *hub* is a synthetic graph node that stands
+//! for all edges between two sets of transactions.
 
 use super::Anomaly;
 use super::graph::{DependencyGraph, EdgeKind, Evidence};
@@ -196,7 +197,7 @@ impl<'h> Analyzer<'h> {
         if let Some(value) = written.find(|value| *value != ABSENT && values.contains(value)) {
             self.report("future-read", |this| {
                 let (key, value) = (this.symbol(key), this.symbol(value));
-                format!("{} read {key} = {value} before it wrote that itself", this.name(at))
+                format!("{} read {key} = {value}, a value that it only writes later", this.name(at))
             });
         }
     }
@@ -208,7 +209,7 @@ impl<'h> Analyzer<'h> {
         {
             self.report("dirty-update", |this| {
                 let (before, after) = (this.name(before), this.name(after));
-                format!("{after} wrote {} on top of {before}, which aborted", this.symbol(key))
+                format!("{after} updated a version of {} written by {before}, which aborted", this.symbol(key))
             });
         }
     }
@@ -228,7 +229,7 @@ impl<'h> Analyzer<'h> {
             if reached.get(&(key, at)) == Some(&start) {
                 return self.report("cyclic-versions", |this| {
                     format!(
-                        "the version of {} that {} wrote comes before itself",
+                        "the version order of {} has a cycle through the write by {}",
                         this.symbol(key),
                         this.name(at)
                     )
@@ -239,7 +240,7 @@ impl<'h> Analyzer<'h> {
 
     fn report_internal(&mut self, at: u32, key: Symbol) {
         self.report("internal", |this| {
-            format!("{} read {} otherwise than it knew it to be", this.name(at), this.symbol(key))
+            format!("{}'s read of {} contradicts its own earlier reads or writes", this.name(at), this.symbol(key))
         });
     }
 
@@ -249,7 +250,7 @@ impl<'h> Analyzer<'h> {
             let Some(write) = self.writer(key, *value) else {
                 self.report("unwritten-read", |this| {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
-                    format!("{} read {key} = {value}, which nobody has written", this.name(at))
+                    format!("{} read {key} = {value}, which no transaction wrote", this.name(at))
                 });
                 continue;
             };
@@ -270,7 +271,7 @@ impl<'h> Analyzer<'h> {
                     let (key, value) = (this.symbol(key), this.symbol(*value));
                     let txn = this.name(write.txn);
                     format!(
-                        "{} read {key} = {value}, and {txn} was not through with it",
+                        "{} read {key} = {value}, an intermediate write of {txn}",
                         this.name(at)
                     )
                 });
@@ -279,6 +280,7 @@ impl<'h> Analyzer<'h> {
     }
 
     /// Reports two transactions that read the same version and both wrote the key.
+    /// Each update is ((key, version read), transaction index).
     fn check_lost_updates(&mut self, mut updates: Vec<((Symbol, u32), u32)>) {
         updates.sort();
         updates.dedup();
@@ -287,7 +289,7 @@ impl<'h> Analyzer<'h> {
             self.report("lost-update", |this| {
                 let (one, other) = (this.name(one), this.name(other));
                 format!(
-                    "{one} and {other} both read the same {} and then wrote it",
+                    "{one} and {other} both read the same version of {} and then wrote it",
                     this.symbol(key)
                 )
             });
@@ -318,7 +320,7 @@ impl<'h> Analyzer<'h> {
             let seen: BTreeSet<Symbol> = order.iter().copied().collect();
             if seen.len() < order.len() {
                 self.report("duplicate-elements", |this| {
-                    format!("{} holds a value twice", this.symbol(key))
+                    format!("list {} contains a duplicate element", this.symbol(key))
                 });
                 continue;
             }
@@ -347,7 +349,7 @@ impl<'h> Analyzer<'h> {
                 if !order.starts_with(values) {
                     self.report("incompatible-order", |this| {
                         format!(
-                            "{} read {} in another order than others",
+                            "{} read list {} in an order incompatible with other reads",
                             this.name(at),
                             this.symbol(key)
                         )
@@ -418,6 +420,7 @@ impl<'h> Analyzer<'h> {
         let mut overwriters: BTreeMap<(Symbol, Symbol), Vec<u32>> = BTreeMap::new();
         let mut writers: BTreeMap<Symbol, Vec<u32>> = BTreeMap::new();
         for (at, transaction) in self.committed_transactions() {
+            // Per key: the first value read, or `None` once the transaction has written the key.
             let mut first: BTreeMap<Symbol, Option<Symbol>> = BTreeMap::new();
             for (step, access) in transaction.accesses.iter().enumerate() {
                 match access {

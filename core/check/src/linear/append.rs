@@ -1,8 +1,9 @@
 //! Rewrites appends into more constrained effects before the search.
 //!
-//! If only one append can have produced an observed value, it must have found that value minus its
-//! suffix. It becomes a `Swap`, and the argument repeats for the prefix. An append whose text
-//! occurs in no observed value becomes `Set(UNOBSERVED)`.
+//! If only one append can have produced an observed value, the key's prior value must have been
+//! that value without the suffix. The append is then *bound*: it becomes a `Swap` between the two,
+//! and the argument repeats for the prior value. An append whose text occurs in no observed value
+//! becomes `Set(UNOBSERVED)`. All other appends remain *unbound*.
 
 use super::key_history::{Effect, KeyHistory, OpenOp};
 use super::space::{StateId, UNOBSERVED};
@@ -224,7 +225,7 @@ mod tests {
     use super::*;
     use crate::{HistoryRecorder, Input, OPEN, Output};
 
-    /// Builds a history in which all operations are concurrent.
+    /// Builds a history of concurrent puts (`p`), appends (`a`) and gets (`g`).
     fn key_history(ops: &[(char, &str)]) -> (KeyHistory, SymbolTable) {
         let mut record = HistoryRecorder::new(None);
         let names: Vec<&str> = ["c0", "c1", "c2", "c3", "c4"].into_iter().take(ops.len()).collect();
@@ -236,12 +237,12 @@ mod tests {
                 'a' => Input::Append(symbol),
                 _ => Input::Get,
             };
-            record.call(name, key, input, 0).expect("nothing is open");
+            record.call(name, key, input, 0).expect("client should be idle");
         }
         for (name, (verb, text)) in names.iter().zip(ops) {
             let symbol = record.intern(text);
             let output = if *verb == 'g' { Output::Found(symbol) } else { Output::Done };
-            record.complete(name, output, 0).expect("it is open");
+            record.complete(name, output, 0).expect("call should be pending");
         }
         let history = record.into_history();
         let operations: Vec<u32> = (0..ops.len() as u32).collect();

@@ -1,5 +1,8 @@
 //! Explains a violation: bisects for the first non-linearizable return, linearizes the prefix
 //! before it, then shrinks the history to a minimal counterexample.
+//!
+//! Each step runs a *probe*: a linearizability search of a prefix or subset of the history. Work is
+//! counted in operation visits. An *open* operation is one that has not returned.
 
 use super::PartitionSearch;
 use super::search::SearchOutcome;
@@ -130,7 +133,7 @@ impl Explainer {
         }
     }
 
-    /// Returns false if it advanced the stage instead of starting a search.
+    /// Returns false if it advanced the phase instead of starting a search.
     fn start_probe(&mut self, history: &History) -> bool {
         let exhausted = self.work >= MAX_WORK;
         let probe = match &mut self.stage {

@@ -1,4 +1,10 @@
 //! Compiles one key's operations into state transitions for the search.
+//!
+//! - An *open* operation has not returned: it may take effect at any time after its call, or never.
+//! - A *class* is a set of operations with the same `Effect`.
+//! - A state's *consumers* are legal only in that state; its *producers* may result in it.
+//! - A *dead write* stores a value that no remaining operation observes.
+//! - `UNOBSERVED` is the one state for all values that no operation observes (see `space`).
 
 use super::rows::OperationTable;
 use super::space::{MISSING, StateId, StateSpace, UNOBSERVED};
@@ -19,7 +25,7 @@ pub(super) enum Effect {
     Impossible,
     /// A blind write.
     Set(StateId),
-    /// Legal only in the first state; produces the second.
+    /// Legal only in state `from`; produces state `to`.
     Swap(StateId, StateId),
     Append(Symbol),
     /// A write that is legal only at this version.
@@ -36,7 +42,7 @@ impl Effect {
         )
     }
 
-    /// Whether the effect may leave the `UNOBSERVED` state.
+    /// Whether the effect may move the key out of the `UNOBSERVED` state.
     pub(super) fn may_reset(self) -> bool {
         matches!(self, Self::Set(_) | Self::Sequence(_))
     }
@@ -77,7 +83,7 @@ pub(super) struct KeyHistory {
     /// Classes that become dead writes once their value has no consumers. A dead write can be
     /// linearized directly before any overwrite.
     pub(super) may_be_dead: Vec<bool>,
-    /// Number of operations that may leave the `UNOBSERVED` state.
+    /// Number of operations that may move the key out of the `UNOBSERVED` state.
     pub(super) resets: u32,
     /// False if `producers` is incomplete and must not be used for pruning.
     pub(super) producers_known: bool,

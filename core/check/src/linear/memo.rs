@@ -1,8 +1,9 @@
 //! Cache of visited configurations (Lowe, 2017), extended with dominance.
 //!
-//! A configuration is a state and the set of linearized operations. Completed operations are
-//! encoded as a *frontier* and the unlinearized *holes* before it, whose number is bounded by the
-//! concurrency. Open operations are encoded as a use count per group. Of two otherwise equal
+//! A configuration is a state and the set of linearized operations. Completed operations, in call
+//! order, are encoded as a *frontier* (one past the last linearized operation) and the unlinearized
+//! *holes* before it, whose number is bounded by the concurrency. Open operations, which never
+//! returned, are grouped by effect and encoded as a use count per group. Of two otherwise equal
 //! configurations, the one that used fewer open operations dominates.
 
 use super::space::StateId;
@@ -32,6 +33,11 @@ pub(super) struct Memo {
     limit: usize,
 }
 
+// Offsets of the header fields within a record.
+const FRONTIER: usize = 1;
+const STATE: usize = 2;
+const HOLE_COUNT: usize = 3;
+const GROUP_COUNT: usize = 4;
 const HEADER_WORDS: usize = 5;
 const NONE: u32 = u32::MAX;
 
@@ -49,8 +55,8 @@ impl Memo {
     /// Returns the frontier, state and holes.
     pub(super) fn read(&self, config: ConfigId) -> (u32, StateId, &[u32]) {
         let at = config as usize;
-        let holes = &self.words[at + HEADER_WORDS..at + HEADER_WORDS + self.words[at + 3] as usize];
-        (self.words[at + 1], self.words[at + 2], holes)
+        let holes = &self.words[at + HEADER_WORDS..at + HEADER_WORDS + self.words[at + HOLE_COUNT] as usize];
+        (self.words[at + FRONTIER], self.words[at + STATE], holes)
     }
 
     /// Memory used, in 32-bit words.
@@ -112,8 +118,8 @@ impl Memo {
     /// Whether `config` used no open operation beyond those in `used`.
     fn dominates(&self, config: ConfigId, used: &[u32]) -> bool {
         let at = config as usize;
-        let from = at + HEADER_WORDS + self.words[at + 3] as usize;
-        let pairs = &self.words[from..from + 2 * self.words[at + 4] as usize];
+        let from = at + HEADER_WORDS + self.words[at + HOLE_COUNT] as usize;
+        let pairs = &self.words[from..from + 2 * self.words[at + GROUP_COUNT] as usize];
         pairs.chunks_exact(2).all(|pair| pair[1] <= used[pair[0] as usize])
     }
 

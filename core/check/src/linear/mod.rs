@@ -9,8 +9,9 @@
 //! Our optimizations, all of which preserve the verdict:
 //!
 //! - Legal read-only operations are linearized greedily.
-//! - Operation sets are stored as a frontier with holes, not as bit sets (`memo`).
-//! - Open operations with equal effects are only counted; using fewer is never worse.
+//! - A set of linearized operations is stored as a prefix minus exceptions, not a bit set (`memo`).
+//! - Open (never returned) operations with equal effects are only counted; using fewer is never
+//!   worse.
 //! - Of two equal effects, the one that was called and returned first goes first.
 //! - All unobserved values share one state (`space`).
 //! - An append that alone can produce a value is bound to its prior state (`append`).

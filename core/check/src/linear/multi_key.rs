@@ -6,6 +6,8 @@
 //!
 //! A state is an interned tuple of per-key states. Per-key pruning stays valid, because a
 //! linearization of all keys projects onto a linearization of each.
+//!
+//! See `key_history` for *class*, *open* operation and *dead write*, and `SearchModel` for *target*.
 
 use super::key_history::{KeyHistory, OpenOp};
 use super::rows::OperationTable;
@@ -26,8 +28,9 @@ pub(super) struct MultiKeyModel {
     key_models: Vec<SingleKeyModel>,
     /// Indexed by class.
     effects: Vec<KeyEffects>,
-    /// Concatenated state tuples; `table` is their hash index.
+    /// Concatenated state tuples.
     key_states: Vec<StateId>,
+    /// Open-addressing index of the tuples: state ID plus one, or 0 if free.
     table: Vec<u32>,
     /// Scratch tuple for the successor state.
     next: Vec<StateId>,
@@ -74,14 +77,15 @@ impl MultiKeyModel {
             Vec<(u32, u32)>,
             Vec<KeyEffects>,
         ) = Default::default();
-        for one in all.chunk_by(|one, other| one.0 == other.0) {
-            let operation = &history.operations[one[0].0 as usize];
-            let op_effects = one.iter().map(|(_, key, class)| (*key, *class)).collect();
+        for op_entries in all.chunk_by(|left, right| left.0 == right.0) {
+            let (op_index, ..) = op_entries[0];
+            let operation = &history.operations[op_index as usize];
+            let op_effects = op_entries.iter().map(|(_, key, class)| (*key, *class)).collect();
             if operation.return_time == OPEN || operation.return_time > until {
-                open.push((one[0].0, operation.call_time));
+                open.push((op_index, operation.call_time));
                 open_effects.push(op_effects);
             } else {
-                rows.push(one[0].0, operation.call_time, operation.return_time);
+                rows.push(op_index, operation.call_time, operation.return_time);
                 effects.push(op_effects);
             }
         }
@@ -115,7 +119,7 @@ impl MultiKeyModel {
         slot
     }
 
-    /// Interns the tuple in `next`.
+    /// Interns the tuple in `next_states`.
     fn intern_next(&mut self) -> StateId {
         let mut slot = self.slot(&self.next);
         let count = self.key_states.len() / self.key_models.len().max(1);
@@ -134,13 +138,14 @@ impl MultiKeyModel {
         self.table[slot] - 1
     }
 
+    /// Yields (model, key index, per-key class) for each key that the class accesses.
     fn key_effects(&self, class: u32) -> impl Iterator<Item = (&SingleKeyModel, u32, u32)> {
         let effects = self.effects[class as usize].iter();
         effects.map(|(key, class)| (&self.key_models[*key as usize], *key, *class))
     }
 }
 
-/// Drops open operations that are useless on every key.
+/// Drops open operations that cannot enable another operation on any key.
 fn drop_useless(drafts: &mut [(KeyHistory, Vec<OpenOp>)]) {
     let mut useful_ops: Vec<u32> = Vec::new();
     for (key_history, open) in drafts.iter() {

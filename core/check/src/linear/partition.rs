@@ -13,11 +13,12 @@ pub struct KeyPartition {
     /// Indexes into the history, in call order.
     pub operations: Vec<u32>,
     pub verdict: Option<Verdict>,
-    /// The linearization found. Includes open operations only where needed, and omits those that
-    /// neither write nor observe.
+    /// The linearization found. Includes operations that never returned only where needed, and
+    /// omits those that neither write nor observe.
     pub order: Vec<u32>,
 }
 
+/// A search to run. `partition` is an index into the list of partitions.
 #[derive(Clone, Debug)]
 pub(super) enum Task {
     Whole(usize),

@@ -36,7 +36,7 @@ impl PartitionSearch {
         }
     }
 
-    /// Runs for about `work` units. Returns `None` if unfinished.
+    /// Runs for about `work` operation visits. Returns `None` if unfinished.
     pub(super) fn advance(&mut self, history: &History, work: u64) -> Option<SearchOutcome> {
         match self {
             Self::SingleKey(search) => search.advance(history, work),
@@ -51,7 +51,7 @@ impl PartitionSearch {
         }
     }
 
-    /// Number of configurations visited.
+    /// Number of configurations (state and set of linearized operations) visited.
     pub(super) fn configurations(&self) -> u64 {
         match self {
             Self::SingleKey(search) => search.configurations(),

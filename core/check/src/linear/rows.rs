@@ -3,7 +3,7 @@
 use crate::history::OPEN;
 use alloc::vec::Vec;
 
-/// Open operations with the same effect, in call order.
+/// Open (never returned) operations with the same effect, in call order.
 #[derive(Clone, Debug, Default)]
 pub(super) struct OpenGroup {
     pub(super) class: u32,
@@ -37,8 +37,8 @@ impl OperationTable {
         self.operations.push(operation);
     }
 
-    /// Assigns classes. `effects` lists the rows, then the open operations. Returns each class's
-    /// effect and each open operation's class.
+    /// Assigns classes. `effects` lists the rows, then the open operations, for which `open` yields
+    /// (history index, call time). Returns each class's effect and each open operation's class.
     pub(super) fn classify<D: Ord + Clone>(
         &mut self,
         effects: Vec<D>,

@@ -1,11 +1,25 @@
 //! Resumable backtracking search for a linearization (Wing and Gong, 1993), generic over a
 //! `SearchModel`.
+//!
+//! - A *row* is a completed operation, numbered in call order. *Open* operations never returned;
+//!   those with the same effect form a *group*.
+//! - A *move* linearizes one row, or the next operation of one group.
+//! - A *configuration* is a state and the set of linearized operations (see `memo`).
+//! - The *target* is the state required by the unlinearized row that returns first.
+//! - *Work* is counted in operation visits.
 
 use super::memo::{ConfigId, Memo, MemoInsert, hole_hash};
 use super::rows::{OpenGroup, OperationTable};
 use super::space::StateId;
 use crate::history::{History, OPEN};
 use alloc::vec::Vec;
+
+// Moves are tried in ascending order of rank, then of return time.
+const RANK_REACHES_TARGET: u64 = 0;
+/// The row that returns first, or an open operation that reaches the target.
+const RANK_UNBLOCKS: u64 = 1;
+const RANK_OTHER_ROW: u64 = 2;
+const RANK_OTHER_OPEN: u64 = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SearchOutcome {
@@ -42,7 +56,7 @@ pub(super) trait SearchModel {
     fn read_matches(&self, row: u32, state: StateId) -> bool;
     /// The successor state, or `None` if the class is illegal.
     fn step(&mut self, state: StateId, class: u32, history: &History) -> Option<StateId>;
-    /// Returns `None` if the move is illegal or violates a zone constraint.
+    /// Returns `None` if the move is illegal or violates a zone constraint (see `zone`).
     fn lookahead(&mut self, state: StateId, class: u32, history: &History) -> Option<Lookahead>;
     /// Targets the state that `row` requires.
     fn set_target(&mut self, row: u32, state: StateId);
@@ -54,7 +68,7 @@ pub(super) trait SearchModel {
     fn overwrites(&self, class: u32) -> bool;
     /// Whether `class` is a dead write that `by` overwrites completely.
     fn is_masked_by(&self, class: u32, by: u32) -> bool;
-    /// Updates consumer and producer counts when an operation is linearized (`placed`) or undone.
+    /// Updates the pruning counters when an operation is linearized or, on backtracking, undone.
     fn update_counts(&mut self, class: u32, returned: bool, placed: bool);
     /// Whether some required state can no longer be reached.
     fn is_dead_end(&self, state: StateId) -> bool;
@@ -62,7 +76,7 @@ pub(super) trait SearchModel {
     fn memory_words(&self) -> usize;
 }
 
-/// A configuration on the search stack; `first..last` indexes its moves.
+/// A configuration on the search stack; `moves_start..moves_end` indexes its moves.
 #[derive(Clone, Copy, Debug)]
 struct Frame {
     config: ConfigId,
@@ -93,6 +107,7 @@ pub(super) struct Search<S> {
     /// Per key: the last round that saw a dead write.
     dead_write_round: Vec<u32>,
     round: u32,
+    /// Scratch list of (sort key, move).
     candidates: Vec<(u64, u32)>,
     memo: Memo,
     work: u64,
@@ -340,7 +355,13 @@ impl<S: SearchModel> Search<S> {
             let Some(lookahead) = self.model.lookahead(self.state, class, history) else {
                 continue;
             };
-            let rank = if lookahead.reaches_target { 0 } else { 1 + u64::from(row != blocked) };
+            let rank = if lookahead.reaches_target {
+                RANK_REACHES_TARGET
+            } else if row == blocked {
+                RANK_UNBLOCKS
+            } else {
+                RANK_OTHER_ROW
+            };
             candidates.push((rank << 32 | u64::from(return_time), row));
         }
         for group in 0..self.used.len() {
@@ -358,7 +379,7 @@ impl<S: SearchModel> Search<S> {
             }
             let lookahead = self.model.lookahead(self.state, class, history);
             let Some(lookahead) = lookahead.filter(|lookahead| lookahead.changes) else { continue };
-            let rank = if lookahead.reaches_target { 1 } else { 3 };
+            let rank = if lookahead.reaches_target { RANK_UNBLOCKS } else { RANK_OTHER_OPEN };
             candidates.push((rank << 32 | u64::from(OPEN), count + group as u32));
         }
         self.work += (self.holes.len() + fresh.len() + self.used.len()) as u64;

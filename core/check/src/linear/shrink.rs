@@ -6,6 +6,9 @@
 //! is no negative read, or if it was definitely overwritten before all such observers were called.
 //! The last write of an observed value is always retained, so that every read has a visible source.
 //! A batch must be removable on each of its keys.
+//!
+//! A *negative read* is a failed comparison: it observes only that a value is not present. The
+//! *culprit* is the operation whose return, at `cutoff_time`, makes the history non-linearizable.
 
 use crate::history::{Access, History, Input, OPEN, Operation, Output};
 use crate::symbol::{ABSENT, Symbol};

@@ -1,4 +1,7 @@
 //! The search model for one key, with the counters used for pruning.
+//!
+//! A *class* is a set of operations with the same effect. A state's *consumers* are legal only in
+//! that state; its *producers* may result in it.
 
 use super::key_history::{Effect, KeyHistory};
 use super::rows::OperationTable;
@@ -15,6 +18,7 @@ pub(super) struct SingleKeyModel {
     consumers: Vec<u32>,
     producers: Vec<u32>,
     total_consumers: u32,
+    /// Remaining operations that may move the key out of the `UNOBSERVED` state.
     resets: u32,
     /// Number of states that have consumers but no producer left.
     unproducible: u32,
@@ -158,6 +162,7 @@ impl SearchModel for SingleKeyModel {
     }
 
     fn is_dead_end(&self, state: StateId) -> bool {
+        // The current state needs no producer.
         let here = u32::from(self.key_history.producers_known && self.is_unproducible(state));
         self.key_history.producers_known && self.unproducible > here
             || state == UNOBSERVED && self.total_consumers > 0 && self.resets == 0

@@ -14,6 +14,8 @@ pub(super) type StateId = u32;
 pub(super) const MISSING: StateId = 0;
 /// The value is not a prefix of any observed value.
 pub(super) const UNOBSERVED: StateId = 1;
+/// Number of predefined states: `MISSING` and `UNOBSERVED`.
+const RESERVED_STATES: u32 = 2;
 
 /// Granularity of common-prefix comparisons.
 const BLOCK_BYTES: usize = 16;
@@ -24,6 +26,7 @@ pub(super) struct StateSpace {
     observed: Vec<Symbol>,
     /// Per state: (first observed value with the prefix, prefix length), or (version, value).
     states: Vec<(u32, u32)>,
+    /// Open-addressing index of `states`; 0 marks a free slot.
     table: Vec<u32>,
     /// Open-addressing table of (state, suffix, result + 1).
     append_cache: Vec<(u32, u32, u32)>,
@@ -39,7 +42,7 @@ impl StateSpace {
         let sentinel = (u32::MAX, u32::MAX);
         Self {
             observed,
-            states: alloc::vec![sentinel; 2],
+            states: alloc::vec![sentinel; RESERVED_STATES as usize],
             table: alloc::vec![0; 64],
             append_cache: alloc::vec![(0, 0, 0); 64],
             append_cache_len: 0,
@@ -87,7 +90,7 @@ impl StateSpace {
 
     /// Interns a versioned state.
     pub(super) fn version(&mut self, version: u32, value: Symbol) -> StateId {
-        self.intern(version, value.0)
+        self.intern((version, value.0))
     }
 
     /// Valid only for states returned by `version`.
@@ -148,22 +151,23 @@ impl StateSpace {
             let text = symbols.text(*symbol).as_bytes();
             text.starts_with(prefix) && text[known..].starts_with(suffix)
         });
-        if is_prefix { self.intern(at as u32, (known + suffix.len()) as u32) } else { UNOBSERVED }
+        if is_prefix { self.intern((at as u32, (known + suffix.len()) as u32)) } else { UNOBSERVED }
     }
 
-    fn intern(&mut self, one: u32, two: u32) -> StateId {
+    /// Interns an entry of `states`.
+    fn intern(&mut self, key: (u32, u32)) -> StateId {
         if self.states.len() * 2 > self.table.len() {
             let size = self.table.len() * 2;
             self.table = alloc::vec![0; size];
-            for at in 2..self.states.len() as u32 {
+            for at in RESERVED_STATES..self.states.len() as u32 {
                 let slot = self.slot(self.states[at as usize]);
                 self.table[slot] = at;
             }
         }
-        let slot = self.slot((one, two));
+        let slot = self.slot(key);
         if self.table[slot] == 0 {
             self.table[slot] = self.states.len() as u32;
-            self.states.push((one, two));
+            self.states.push(key);
         }
         self.table[slot]
     }
@@ -210,13 +214,13 @@ mod tests {
             ["ab", "abc", "x", "a", "b", "c"].map(|text| symbols.intern(text));
         let mut space = StateSpace::new(alloc::vec![x, abc, ab, ABSENT, ab], &symbols);
         let one = space.value_state(a, &symbols);
-        assert!(one > UNOBSERVED, "a beginning of ab and abc");
+        assert!(one > UNOBSERVED, "`a` is a prefix of the observed values");
         assert_eq!(space.append(MISSING, a, &symbols), one);
         let two = space.append(one, b, &symbols);
         assert_eq!(two, space.value_state(ab, &symbols));
         let three = space.append(two, c, &symbols);
         assert_eq!(three, space.value_state(abc, &symbols));
-        assert_eq!(space.append(one, b, &symbols), two, "from memory");
+        assert_eq!(space.append(one, b, &symbols), two, "the cached result should match");
         assert_eq!(space.append(one, c, &symbols), UNOBSERVED);
         assert_eq!(space.append(three, c, &symbols), UNOBSERVED);
         assert_eq!(space.value_state(b, &symbols), UNOBSERVED);

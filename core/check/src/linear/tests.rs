@@ -5,7 +5,7 @@ use crate::model::replay;
 use crate::{ABSENT, Operation, Symbol, SymbolTable};
 use shardlab_base::Rng;
 
-/// Tries every order, by the model alone.
+/// Whether the history up to `cutoff_time` is linearizable, by trying every order.
 fn brute_force<M: Model>(model: &M, history: &History, until: u32) -> bool {
     let mut rest: Vec<Operation> = history.operations.clone();
     rest.retain(|operation| operation.call_time <= until && operation.output != Output::Failed);
@@ -204,19 +204,19 @@ fn compare_with<M: Model>(
             }
             Some(Verdict::NotLinearizable) => {
                 assert!(!expected, "seed {seed}: {history:?}");
-                check_violation(model, &history, checker.violation().expect("explained"));
+                check_violation(model, &history, checker.violation().expect("violation should be explained"));
                 no += 1;
             }
             other => panic!("seed {seed}: {other:?}"),
         }
-        assert!(checker.advance(1), "done stays done");
+        assert!(checker.advance(1), "a finished checker should stay finished");
     }
     (yes, no)
 }
 
 fn run_checker(history: &Rc<History>, object: ModelKind) -> LinearizabilityChecker {
     let checker = LinearizabilityChecker::new(history.clone(), object, Budget::default());
-    let mut checker = checker.expect("operations of that object");
+    let mut checker = checker.expect("model should support all operations");
     while !checker.advance(7) {}
     checker
 }
@@ -247,8 +247,8 @@ fn assert_linearization<M: Model>(model: &M, history: &History, order: &[u32], u
 
 fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation) {
     let culprit = history.operations[violation.culprit as usize];
-    assert!(!brute_force(model, history, culprit.return_time), "with the culprit there is none");
-    assert!(brute_force(model, history, culprit.return_time - 1), "before it there was one");
+    assert!(!brute_force(model, history, culprit.return_time), "history should be non-linearizable once the culprit returns");
+    assert!(brute_force(model, history, culprit.return_time - 1), "history should be linearizable before the culprit returns");
     assert_linearization(model, history, &violation.order, culprit.return_time - 1);
     let part = |operations: &[u32]| History {
         operations: operations.iter().map(|at| history.operations[*at as usize]).collect(),
@@ -265,7 +265,7 @@ fn check_violation<M: Model>(model: &M, history: &History, violation: &Violation
         if !history.writes(&operation) && *out != violation.culprit {
             let mut rest = violation.counterexample.clone();
             rest.retain(|at| at != out);
-            assert!(brute_force(model, &part(&rest), culprit.return_time), "{out} can be left out");
+            assert!(brute_force(model, &part(&rest), culprit.return_time), "counterexample is not minimal: operation {out} is removable");
         }
     }
 }
@@ -362,7 +362,7 @@ fn exhausted_budget_yields_unknown() {
     for (work, memory) in [(0, 1 << 20), (100, 1 << 20), (u64::MAX, 100)] {
         let budget = Budget { work, memory };
         let checker = LinearizabilityChecker::new(history.clone(), ModelKind::CasRegister, budget);
-        let mut checker = checker.expect("operations of that object");
+        let mut checker = checker.expect("model should support all operations");
         while !checker.advance(1_000) {}
         assert_eq!(checker.verdict(), Some(Verdict::Unknown), "{work} {memory}");
     }

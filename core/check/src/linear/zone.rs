@@ -1,9 +1,10 @@
 //! Zone constraints (Gibbons and Korach, *Testing Shared Memories*, 1997).
 //!
-//! A value with a single producer is current for one contiguous interval. Among the operations that
-//! write or read it, the interval starts by the earliest return and lasts at least until the latest
-//! call. Intervals cannot overlap: if two zones fit in neither order, the history is not
-//! linearizable, and no zone may begin while a pending one must precede it.
+//! A value that only one operation (its *producer*) can write is current for one contiguous
+//! interval, its *zone*. Among the operations that write or read the value, the zone starts by the
+//! earliest return and lasts at least until the latest call. Zones cannot overlap: if two fit in
+//! neither order, the history is not linearizable, and no zone may begin while a pending one must
+//! precede it.
 
 use super::key_history::KeyHistory;
 use super::space::StateId;
@@ -73,7 +74,7 @@ impl Zones {
 
     /// Whether two zones fit in neither order.
     pub(super) fn has_conflict(&self) -> bool {
-        // The two latest calls in each prefix of `intervals`.
+        // The two latest calls, as (call time, zone index), in each prefix of `intervals`.
         let (mut first, mut second) = ((0, NONE), (0, NONE));
         let mut longest = Vec::with_capacity(self.intervals.len());
         for (index, (_, max_call)) in (0..).zip(&self.intervals) {
@@ -94,7 +95,7 @@ impl Zones {
         })
     }
 
-    /// Records that the state's producer was linearized (`placed`) or undone.
+    /// Records that the state's producer was linearized or, on backtracking, undone.
     pub(super) fn begin(&mut self, state: StateId, placed: bool) {
         if let Some(index) = self.zone_of.get(state as usize).filter(|index| **index != NONE) {
             let bit = 1 << (index % 64);
@@ -131,7 +132,7 @@ mod tests {
     use super::*;
     use crate::{HistoryRecorder, Input, OPEN, Output};
 
-    /// Builds zones from `(verb, value)` puts and gets.
+    /// Builds zones from `(verb, value)` puts (`p`) and gets (`g`).
     fn zones(ops: &[(char, &str)], concurrent: bool) -> Zones {
         let mut record = HistoryRecorder::new(None);
         let names = ["c0", "c1", "c2", "c3", "c4"];
@@ -139,12 +140,12 @@ mod tests {
         let returns = |record: &mut HistoryRecorder, name: &str, (verb, text): (char, &str)| {
             let found = Output::Found(record.intern(text));
             let output = if verb == 'g' { found } else { Output::Done };
-            record.complete(name, output, 0).expect("it is open");
+            record.complete(name, output, 0).expect("call should be pending");
         };
         for (name, (verb, text)) in names.iter().zip(ops) {
             let word = record.intern(text);
             let input = if *verb == 'g' { Input::Get } else { Input::Put(word) };
-            record.call(name, key, input, 0).expect("nothing is open");
+            record.call(name, key, input, 0).expect("client should be idle");
             if !concurrent {
                 returns(&mut record, name, (*verb, text));
             }
@@ -163,14 +164,14 @@ mod tests {
         assert!(!zones(&ops, true).has_conflict());
         assert!(!zones(&ops[..3], false).has_conflict());
         let twice = [('p', "1"), ('p', "2"), ('g', "2"), ('p', "1"), ('g', "1")];
-        assert!(!zones(&twice, false).has_conflict(), "what two may have written can come back");
+        assert!(!zones(&twice, false).has_conflict(), "a value with two producers may recur");
     }
 
     #[test]
     fn zone_waits_for_earlier_zones() {
         let mut zones = zones(&[('p', "1"), ('g', "1"), ('p', "2"), ('g', "2")], false);
         let state = |index: u32| zones.zone_of.iter().position(|at| *at == index);
-        let [one, two] = [0, 1].map(|index| state(index).expect("it has one") as StateId);
+        let [one, two] = [0, 1].map(|index| state(index).expect("zone should have a state") as StateId);
         assert!(zones.may_begin(one) && !zones.may_begin(two));
         zones.begin(one, true);
         assert!(zones.may_begin(two));

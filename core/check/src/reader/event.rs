@@ -47,7 +47,7 @@ impl EventType {
             "fail" => Self::Fail,
             "info" => Self::Info,
             other => {
-                return Err(format!("{other:?} is no kind of event: invoke, ok, fail or info"));
+                return Err(format!("expected one of `invoke`, `ok`, `fail`, `info`, found `{other}`"));
             }
         })
     }
@@ -63,7 +63,8 @@ impl Function {
             "cas" => Self::Cas,
             "txn" => Self::Transaction,
             "batch" => Self::Batch,
-            other => return Err(format!("{other:?} is no operation of a store")),
+            other => return Err(format!("unknown operation `{other}`; expected one of: read, \
+             write, append, delete, cas, txn, batch")),
         })
     }
 }
@@ -74,11 +75,11 @@ impl<'f> JepsenEvent<'f> {
     /// Returns `None` for nemesis events.
     pub(super) fn from_form(form: &'f Form<'f>, format: Format) -> Result<Option<Self>, String> {
         if !matches!(form, Form::Map(_)) {
-            return Err("this is no event: a map with process, type, f and value".to_string());
+            return Err("expected an event map with `process`, `type`, `f` and `value`".to_string());
         }
         let field = |name: &str| {
             let found = form.get(name).and_then(Form::text);
-            found.ok_or_else(|| format!("the event has no {name}"))
+            found.ok_or_else(|| format!("missing event field `{name}`"))
         };
         let process = field("process")?;
         let kind = field("type")?;
@@ -92,7 +93,7 @@ impl<'f> JepsenEvent<'f> {
         };
         let keyed = function != Function::Batch;
         if matches!(format, Format::PorcupineKv) && keyed && form.get("key").is_none() {
-            return Err("the event has no key".to_string());
+            return Err("missing event field `key`".to_string());
         }
         Ok(Some(Self {
             process,
@@ -124,7 +125,7 @@ impl<'f> JepsenEvent<'f> {
             | (Input::Cas(..), Function::Cas)
             | (Input::Transaction(_), Function::Transaction) => {}
             (invoked, _) => {
-                return Err(format!("process {} had called {}", self.process, invoked.name()));
+                return Err(format!("completion by process {} does not match its pending `{}`", self.process, invoked.name()));
             }
         };
         let (_, value) = self.key_and_value(recorder);
@@ -135,11 +136,11 @@ impl<'f> JepsenEvent<'f> {
 
     /// Records a batch, whose value is a list of `[function key value]`.
     fn write_batch(&self, recorder: &mut HistoryRecorder, line: u32) -> Result<(), String> {
-        let to_message = |to_message: HistoryError| to_message.to_string();
+        let to_message = |error: HistoryError| error.to_string();
         let accesses = match self.value {
             Form::List(accesses) if !accesses.is_empty() => accesses.as_slice(),
             _ if self.kind != EventType::Invoke && self.kind != EventType::Ok => &[],
-            _ => return Err("a batch is a list of operations: [[put x 1] [get y nil]]".to_string()),
+            _ => return Err("expected a list of operations, such as `[[put x 1] [get y nil]]`".to_string()),
         };
         let mut all = Vec::new();
         for access in accesses {
@@ -148,11 +149,11 @@ impl<'f> JepsenEvent<'f> {
                 _ => &[],
             };
             let [function, key, rest @ ..] = parts else {
-                return Err("in a batch stands an operation with its key: [put x 1]".to_string());
+                return Err("expected an operation with a key, such as `[put x 1]`".to_string());
             };
             let function = Function::parse(function.text().unwrap_or_default())?;
             if matches!(function, Function::Batch | Function::Transaction) {
-                return Err("a batch holds no other batch".to_string());
+                return Err("a batch cannot contain a batch or transaction".to_string());
             }
             all.push(Self {
                 function,
@@ -182,7 +183,7 @@ impl<'f> JepsenEvent<'f> {
         for (index, access) in all.iter().enumerate() {
             let (key, value) = access.key_and_value(recorder);
             if invoked.get(index).is_none_or(|invoked| invoked.key != key) {
-                return Err(format!("process {} had called another batch", self.process));
+                return Err(format!("completion by process {} does not match its pending batch", self.process));
             }
             outputs.push(access.output(value, recorder));
         }
@@ -218,7 +219,7 @@ impl<'f> JepsenEvent<'f> {
                     _ => &[],
                 };
                 let [from, to] = pair else {
-                    return Err("a cas needs two values: [from to]".to_string());
+                    return Err("expected `[from to]` as the value of `cas`".to_string());
                 };
                 Input::Cas(intern(from, recorder), intern(to, recorder))
             }

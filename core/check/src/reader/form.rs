@@ -1,4 +1,5 @@
 //! A streaming EDN and JSON parser that tracks line numbers.
+//! A *form* is Clojure's term for one parsed value.
 
 use super::HistoryParseError;
 use crate::symbol::{ABSENT, Symbol};
@@ -108,7 +109,7 @@ impl<'t> FormParser<'t> {
             let Some(first) = self.peek() else {
                 return match self.outer_brackets.last() {
                     Some((open, opened)) => Err(self.error(format!(
-                        "the text ends before the {open} of line {opened} is closed"
+                        "unclosed `{open}` opened on line {opened}"
                     ))),
                     None => Ok(None),
                 };
@@ -124,7 +125,7 @@ impl<'t> FormParser<'t> {
                         .pop()
                         .is_some_and(|(open, _)| closing_bracket(open) == first);
                     if !balanced {
-                        return Err(self.error(format!("{first} closes nothing")));
+                        return Err(self.error(format!("unmatched `{first}`")));
                     }
                     self.offset += 1;
                 }
@@ -141,12 +142,12 @@ impl<'t> FormParser<'t> {
 
     fn parse_form(&mut self, depth: usize) -> Result<Form<'t>, HistoryParseError> {
         if depth > MAX_DEPTH {
-            return Err(self.error(format!("more than {MAX_DEPTH} brackets in each other")));
+            return Err(self.error(format!("nesting exceeds {MAX_DEPTH} levels")));
         }
         self.skip_trivia();
         let line = self.line;
         match self.peek() {
-            None => Err(self.error(String::from("the text ends in the middle"))),
+            None => Err(self.error(String::from("expected a value, found end of input"))),
             Some('"') => self.parse_string(),
             Some(open @ ('[' | '(')) => {
                 let forms = self.parse_sequence(open, line, depth)?;
@@ -155,7 +156,7 @@ impl<'t> FormParser<'t> {
             Some('{') => {
                 let forms = self.parse_sequence('{', line, depth)?;
                 if forms.len() % 2 != 0 {
-                    return Err(self.error(String::from("a name in {} has no value")));
+                    return Err(self.error(String::from("map key has no value")));
                 }
                 let mut pairs = Vec::new();
                 let mut forms = forms.into_iter();
@@ -165,7 +166,7 @@ impl<'t> FormParser<'t> {
                 Ok(Form::Map(pairs))
             }
             Some(found @ (']' | ')' | '}')) => {
-                Err(self.error(format!("{found} stands where a value should")))
+                Err(self.error(format!("expected a value, found `{found}`")))
             }
             Some(_) => Ok(self.parse_atom()),
         }
@@ -184,7 +185,7 @@ impl<'t> FormParser<'t> {
             match self.peek() {
                 None => {
                     return Err(self.error(format!(
-                        "the text ends before the {open} of line {line} is closed"
+                        "unclosed `{open}` opened on line {line}"
                     )));
                 }
                 Some(found) if found == closing_bracket(open) => {
@@ -205,7 +206,7 @@ impl<'t> FormParser<'t> {
             let Some(stop) = rest.bytes().position(|it| matches!(it, b'"' | b'\\' | b'\n')) else {
                 return Err(HistoryParseError {
                     line,
-                    message: String::from("a \" is never closed"),
+                    message: String::from("unterminated string"),
                 });
             };
             self.offset += stop + 1;
@@ -226,7 +227,7 @@ impl<'t> FormParser<'t> {
 
     fn parse_escape(&mut self, text: &mut String) -> Result<(), HistoryParseError> {
         let Some(escaped) = self.peek() else {
-            return Err(self.error(String::from("a \" is never closed")));
+            return Err(self.error(String::from("unterminated string")));
         };
         self.offset += escaped.len_utf8();
         text.push(match escaped {
@@ -236,7 +237,7 @@ impl<'t> FormParser<'t> {
             'u' => {
                 let digits = self.text.get(self.offset..self.offset + 4).unwrap_or_default();
                 let Ok(code) = u32::from_str_radix(digits, 16) else {
-                    return Err(self.error(String::from("\\u needs four digits")));
+                    return Err(self.error(String::from("expected four hexadecimal digits after `\\u`")));
                 };
                 self.offset += 4;
                 // Surrogates become U+FFFD.
@@ -334,7 +335,7 @@ mod tests {
 
     #[test]
     fn parses_edn_and_json() {
-        let edn = "({:a 1, :b nil} ; word\n #tag{:c [1 \"x \\\"y\"]}\n)";
+        let edn = "({:a 1, :b nil} ; comment\n #tag{:c [1 \"x \\\"y\"]}\n)";
         assert_eq!(
             all(edn, false),
             Ok(["1 {a 1 b null }", "2 {c [1 x \"y] }"].map(String::from).to_vec())
@@ -353,7 +354,7 @@ mod tests {
             ("[{:a 1}\n", 2),
             ("{:a 1}\n)", 2),
             ("{:a}", 1),
-            ("{:a \"never\n\n", 1),
+            ("{:a \"unterminated\n\n", 1),
             ("[(]", 1),
         ] {
             assert_eq!(all(text, false).map_err(|error| error.line), Err(line), "{text}");

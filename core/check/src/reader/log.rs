@@ -1,4 +1,4 @@
-//! Jepsen's log: `INFO  jepsen.util - 4 :invoke :cas [2 4]`, among lines of other loggers.
+//! Parses Jepsen log lines such as `INFO  jepsen.util - 4 :invoke :cas [2 4]`; skips other loggers.
 
 use super::HistoryParseError;
 use super::event::{EventType, Function, JepsenEvent};
@@ -23,7 +23,7 @@ pub(super) fn read(text: &str, recorder: &mut HistoryRecorder) -> Result<u32, Hi
 fn parse_line(line: &str, recorder: &mut HistoryRecorder, number: u32) -> Result<(), String> {
     let Some((logger, message)) = line.split_once(" - ").filter(|(it, _)| it.contains("jepsen."))
     else {
-        return Err("this is no line of Jepsen's log: INFO jepsen.util - …".to_string());
+        return Err("expected a Jepsen log line, such as `INFO jepsen.util - 0 :invoke :read nil`".to_string());
     };
     if !logger.trim_end().ends_with("jepsen.util") {
         return Ok(());
@@ -34,16 +34,16 @@ fn parse_line(line: &str, recorder: &mut HistoryRecorder, number: u32) -> Result
         return Ok(());
     }
     if process.parse::<u64>().is_err() {
-        return Err(format!("{process:?} is no number of a process"));
+        return Err(format!("expected a process number, found `{process}`"));
     }
     let mut forms = FormParser::new(fields.next().unwrap_or_default(), false);
     let mut next = |what: &str| {
         forms
             .next_value()
             .map_err(|error| error.message)?
-            .ok_or_else(|| format!("the line has no {what}"))
+            .ok_or_else(|| format!("expected {what}, found end of line"))
     };
-    let (kind, function, value) = (next("kind of event")?, next("operation")?, next("value")?);
+    let (kind, function, value) = (next("an event type")?, next("an operation")?, next("a value")?);
     let kind = EventType::parse(kind.text().unwrap_or_default())?;
     let function = Function::parse(function.text().unwrap_or_default())?;
     let key = Form::Atom(super::DEFAULT_KEY.into());

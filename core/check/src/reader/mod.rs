@@ -112,7 +112,7 @@ impl Format {
             let line = before.iter().filter(|byte| **byte == b'\n').count() as u32 + 1;
             HistoryParseError {
                 line,
-                message: String::from("this is no text: bytes that are no UTF-8"),
+                message: String::from("input is not valid UTF-8"),
             }
         })?;
         let text = text.strip_prefix('\u{feff}').unwrap_or(text);
@@ -123,7 +123,7 @@ impl Format {
         };
         let history = recorder.into_history();
         if history.operations.is_empty() {
-            let message = format!("there is no operation of a history of {} in it", self.name());
+            let message = format!("no operations found in `{}` format", self.name());
             return Err(HistoryParseError { line: last, message });
         }
         Ok(history)

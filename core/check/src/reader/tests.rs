@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::{ABSENT, Input, OPEN, Output};
+use alloc::vec::Vec;
 
 const LOG: &str = "INFO  jepsen.util - 0\t:invoke\t:read\tnil
 INFO  jepsen.util - 1\t:invoke\t:cas\t[2 4]
@@ -18,7 +19,7 @@ INFO  jepsen.util - 2\t:fail\t:read\t:timed-out
 
 #[test]
 fn parses_jepsen_log() {
-    let history = Format::Etcd.read(LOG.as_bytes()).expect("a log");
+    let history = Format::Etcd.read(LOG.as_bytes()).expect("log should parse");
     let outputs: Vec<(Output, u32, u32, u32)> = history
         .operations
         .iter()
@@ -37,7 +38,6 @@ fn parses_jepsen_log() {
     assert_eq!(Format::detect(LOG), Some(Format::Etcd));
 }
 
-use alloc::vec::Vec;
 
 #[test]
 fn edn_and_json_are_equivalent() {
@@ -45,8 +45,8 @@ fn edn_and_json_are_equivalent() {
  {:process 7, :type :ok, :f :cas, :value [nil 1]}]";
     let json = r#"{"process": 7, "type": "invoke", "f": "cas", "value": [null, 1]}
 {"process": 7, "type": "ok", "f": "cas", "value": [null, 1], "index": 3}"#;
-    let one = Format::KnossosCas.read(edn.as_bytes()).expect("edn");
-    let two = Format::Jepsen.read(json.as_bytes()).expect("json");
+    let one = Format::KnossosCas.read(edn.as_bytes()).expect("EDN should parse");
+    let two = Format::Jepsen.read(json.as_bytes()).expect("JSON should parse");
     assert_eq!(one.operations, two.operations);
     assert!(matches!(one.operations[0].input, Input::Cas(ABSENT, _)));
     assert_eq!(
@@ -61,7 +61,7 @@ fn key_comes_from_field_or_pair() {
     let pair = r#"{"process": 7, "type": "invoke", "f": "put", "value": ["k", 1]}"#;
     let cas = r#"{"process": 7, "type": "invoke", "f": "cas", "value": ["k", [1, 2]]}"#;
     for text in [separate, pair, cas] {
-        let history = Format::Jepsen.read(text.as_bytes()).expect("json");
+        let history = Format::Jepsen.read(text.as_bytes()).expect("JSON should parse");
         assert_eq!(history.symbols.text(history.operations[0].key), "k", "{text}");
     }
 }
@@ -70,7 +70,7 @@ fn key_comes_from_field_or_pair() {
 fn porcupine_keys_start_empty() {
     let text = r#"{:process 0, :type :invoke, :f :get, :key "0", :value nil}
 {:process 0, :type :ok, :f :get, :key "0", :value ""}"#;
-    let history = Format::PorcupineKv.read(text.as_bytes()).expect("edn");
+    let history = Format::PorcupineKv.read(text.as_bytes()).expect("EDN should parse");
     assert_eq!(history.operations[0].output, Output::Found(history.initial_value));
     assert_ne!(history.initial_value, ABSENT);
 }
@@ -79,7 +79,7 @@ fn porcupine_keys_start_empty() {
 fn parses_transactions_for_display() {
     let text = r#"[{"index": 0, "process": 0, "type": "invoke", "value": [["append", 1, 1], ["r", 2, null]]},
 {"index": 1, "process": 0, "type": "ok", "value": [["append", 1, 1], ["r", 2, []]]}]"#;
-    let history = Format::Elle.read(text.as_bytes()).expect("json");
+    let history = Format::Elle.read(text.as_bytes()).expect("JSON should parse");
     let Input::Transaction(input) = history.operations[0].input else { unreachable!() };
     assert_eq!(history.symbols.text(input), "[[append 1 1] [r 2 null]]");
     assert_eq!(Format::detect(text), Some(Format::Elle));
@@ -91,12 +91,12 @@ fn a_batch_is_one_operation_of_several_accesses() {
 {"process": 0, "type": "ok", "f": "batch", "value": [["put", "x", 1], ["cas", "y", [2, 3]], ["get", "x", 1]]}
 {"process": 0, "type": "invoke", "f": "batch", "value": [["delete", "x"]]}
 {"process": 0, "type": "fail", "f": "batch", "value": null}"#;
-    let history = Format::Jepsen.read(text.as_bytes()).expect("json");
+    let history = Format::Jepsen.read(text.as_bytes()).expect("JSON should parse");
     assert_eq!(history.operations.len(), 2);
     assert_eq!(history.format_operation(0), "put x 1 and cas y 2 to 3 and get x = 1");
     assert_eq!(history.format_return(0), "done and done and found 1");
-    assert_eq!(history.format_operation(1), "delete x never happened");
-    let (call, other) = text.split_once('\n').expect("lines");
+    assert_eq!(history.format_operation(1), "delete x failed");
+    let (call, other) = text.split_once('\n').expect("input should have several lines");
     let other = other.replacen("\"y\"", "\"z\"", 1);
     for (text, line) in [
         ([call, "\n", &other].concat(), 2),

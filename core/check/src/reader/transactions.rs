@@ -11,12 +11,13 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
-/// Reads events such as `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`, in JSON or EDN.
-/// What is read is a `list`, or the value of a register.
+/// Parses JSON or EDN events such as
+/// `{"process": 0, "type": "ok", "value": [["append", 1, 2], ["r", 2, [1]]]}`.
+/// Keys hold lists if `is_list_append`, and registers otherwise.
 pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParseError> {
     let error = |line: u32, message: String| HistoryParseError { line, message };
     let text = core::str::from_utf8(bytes)
-        .map_err(|_| error(1, String::from("this is no text: bytes that are no UTF-8")))?;
+        .map_err(|_| error(1, String::from("input is not valid UTF-8")))?;
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
     let mut forms = FormParser::new(text, text.contains("\"type\""));
     let mut history = TxnHistory::default();
@@ -25,7 +26,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
     while let Some((line, form)) = forms.next()? {
         let text = |name: &str| form.get(name).and_then(Form::text);
         let Some(process) = text("process") else {
-            return Err(error(line, String::from("the event has no process")));
+            return Err(error(line, String::from("missing event field `process`")));
         };
         if process == "nemesis" {
             continue;
@@ -40,7 +41,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
         if kind == EventType::Invoke {
             let index = history.transactions.len();
             if open.insert(process.to_string(), index).is_some() {
-                return Err(error(line, format!("process {process} has not ended what it began")));
+                return Err(error(line, format!("process {process} already has a pending transaction")));
             }
             let accesses = accesses(&mut history.symbols)?;
             let client = history.symbols.intern(process);
@@ -57,7 +58,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
             continue;
         }
         let Some(at) = open.remove(process) else {
-            return Err(error(line, format!("process {process} ends what it has not begun")));
+            return Err(error(line, format!("process {process} has no pending transaction to complete")));
         };
         let done = if kind == EventType::Ok { Some(accesses(&mut history.symbols)?) } else { None };
         let transaction = &mut history.transactions[at];
@@ -72,7 +73,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
                 let matches_call = done.len() == transaction.accesses.len()
                     && done.iter().zip(&transaction.accesses).all(same);
                 if !matches_call {
-                    return Err(error(line, format!("process {process} had begun something else")));
+                    return Err(error(line, format!("completion by process {process} does not match its pending transaction")));
                 }
                 (transaction.outcome, transaction.return_time) = (TxnOutcome::Committed, time);
                 transaction.accesses = done;
@@ -82,7 +83,7 @@ pub fn transactions(bytes: &[u8], list: bool) -> Result<TxnHistory, HistoryParse
         }
     }
     if history.transactions.is_empty() {
-        return Err(error(forms.line(), String::from("there is no transaction in it")));
+        return Err(error(forms.line(), String::from("no transactions found")));
     }
     Ok(history)
 }
@@ -93,15 +94,15 @@ fn parse_micro_ops(
     symbols: &mut SymbolTable,
 ) -> Result<Vec<MicroOp>, String> {
     let Form::List(all) = ops else {
-        return Err(String::from("a transaction is a list: [[append 1 2] [r 2 null]]"));
+        return Err(String::from("expected a list of operations, such as `[[append 1 2] [r 2 null]]`"));
     };
     let mut accesses = Vec::new();
     for one in all {
         let Form::List(parts) = one else {
-            return Err(String::from("an access is a list: [r 1 null]"));
+            return Err(String::from("expected an operation, such as `[r 1 null]`"));
         };
         let [function, key, rest @ ..] = parts.as_slice() else {
-            return Err(String::from("an access has a function and a key: [r 1 null]"));
+            return Err(String::from("expected an operation with a function and a key, such as `[r 1 null]`"));
         };
         let key = intern(key, symbols);
         let value = rest.first().unwrap_or(&Form::Nil);
@@ -114,8 +115,8 @@ fn parse_micro_ops(
             ("r", Form::Nil) if list => MicroOp::ReadList(key, Vec::new()),
             ("r", value) if !list => MicroOp::ReadRegister(key, intern(value, symbols)),
             (other, _) => {
-                let known = if list { "r with a list, or append" } else { "r or w" };
-                return Err(format!("\"{other}\" is not what such a history has: {known}"));
+                let known = if list { "`append`, or `r` with a list value" } else { "`r` or `w`" };
+                return Err(format!("expected {known}, found `{other}`"));
             }
         });
     }

@@ -91,6 +91,7 @@ struct HistoryGenerator {
     keys: Vec<Symbol>,
     values: Vec<Symbol>,
     state: BTreeMap<Symbol, Symbol>,
+    /// Whether torn (non-atomically applied) batches are the only fault.
     torn_only: bool,
     /// Rates of corrupted responses, lost responses and non-atomic batches.
     corrupt_percent: u64,
@@ -405,7 +406,7 @@ fn assert_linearization(
     let mut state = KeyStates::new();
     for (index, at) in order.iter().enumerate() {
         let next = step(history, &state, &seen(*at), keys);
-        state = next.unwrap_or_else(|| panic!("{at} does not fit in {order:?} of {history:?}"));
+        state = next.unwrap_or_else(|| panic!("operation {at} is illegal in {order:?} of {history:?}"));
         let in_time = |earlier: &u32| seen(*at).return_time > seen(*earlier).call_time;
         assert!(order[..index].iter().all(in_time), "{order:?} of {history:?}");
     }
@@ -424,11 +425,11 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
     let operations: Vec<u32> = operations.iter().filter(about).copied().collect();
     assert!(
         !brute_force(history, &operations, keys, return_time),
-        "with the culprit there is none: {history:?}"
+        "should be non-linearizable once the culprit returns: {history:?}"
     );
     assert!(
         brute_force(history, &operations, keys, return_time - 1),
-        "before it there was one: {history:?}"
+        "should be linearizable before the culprit returns: {history:?}"
     );
     assert_linearization(history, &operations, order, keys, return_time - 1);
     assert!(*is_minimal && counterexample.contains(culprit), "{violation:?} of {history:?}");
@@ -457,7 +458,7 @@ fn assert_violation(history: &History, violation: &Violation, operations: &[u32]
         // Writes may be retained to explain a read; everything else must be necessary.
         if !rest.iter().any(observes) {
             let left = brute_force(history, &rest, keys, return_time);
-            assert!(left, "{out} can be left out of {violation:?} of {history:?}");
+            assert!(left, "not minimal: operation {out} is removable from {violation:?} of {history:?}");
         }
     }
 }
@@ -473,7 +474,7 @@ fn multi_key_histories_match_brute_force() {
         counts.record(&history);
         let mut checker =
             LinearizabilityChecker::new(history.clone(), ModelKind::Store, Budget::default())
-                .expect("a store");
+                .expect("model should support all operations");
         while !checker.advance(5) {}
         let expected = brute_force(&history, &all, &keys, OPEN);
         let multi_key = checker.partitions().iter().any(|part| part.keys.len() > 1);
@@ -488,7 +489,7 @@ fn multi_key_histories_match_brute_force() {
             }
             Some(Verdict::NotLinearizable) => {
                 assert!(!expected, "seed {seed}: {history:?}");
-                let violation = checker.violation().expect("it is explained");
+                let violation = checker.violation().expect("violation should be explained");
                 let part = checker.partitions().iter();
                 let part = part.filter(|part| part.keys.contains(&violation.keys[0]));
                 assert_violation(
@@ -507,17 +508,17 @@ fn multi_key_histories_match_brute_force() {
     println!("{rounds} histories: {counts:?}");
     let min_count = (rounds / 200) as u32;
     for (what, count) in [
-        ("yes", counts.linearizable),
-        ("no", counts.violations),
-        ("joined", counts.multi_key),
-        ("joined and no", counts.multi_key_violations),
-        ("no order of them all, though each key has one", counts.cross_key_only),
-        ("open", counts.open),
+        ("linearizable", counts.linearizable),
+        ("violations", counts.violations),
+        ("multi-key partitions", counts.multi_key),
+        ("multi-key violations", counts.multi_key_violations),
+        ("violations in which each key alone is linearizable", counts.cross_key_only),
+        ("open operations", counts.open),
         ("open batches", counts.open_batches),
-        ("empty texts", counts.empty),
+        ("empty values", counts.empty),
         ("absent keys", counts.absent),
         ("appends", counts.appends),
-        ("compares", counts.compares),
+        ("compare-and-set operations", counts.compares),
     ] {
         assert!(count > min_count, "{what}: {count} of {rounds}");
     }

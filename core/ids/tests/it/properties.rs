@@ -11,7 +11,7 @@ use shardlab_ids::{
 };
 use shardlab_test_scale as scale;
 
-fn kind() -> impl Strategy<Value = IdScheme> {
+fn scheme() -> impl Strategy<Value = IdScheme> {
     prop::sample::select(IdScheme::ALL.to_vec())
 }
 
@@ -31,42 +31,42 @@ proptest! {
 
     #[test]
     fn ids_are_unique_under_clock_jumps(
-        kind in kind(), node in any::<u64>(), moves in clock_steps(), wait in any::<bool>(), seed in any::<u64>(),
+        scheme in scheme(), node in any::<u64>(), steps in clock_steps(), wait in any::<bool>(), seed in any::<u64>(),
     ) {
-        let backwards = if wait { ClockRegressionPolicy::Wait } else { ClockRegressionPolicy::Refuse };
-        let mut maker = IdGenerator::new(kind, node, backwards);
+        let policy = if wait { ClockRegressionPolicy::Wait } else { ClockRegressionPolicy::Refuse };
+        let mut generator = IdGenerator::new(scheme, node, policy);
         let mut rng = Rng::derive(seed, 1);
         let (mut seen, mut now) = (BTreeSet::new(), 1_700_000_000_000_u64);
-        for by in moves {
-            now = now.saturating_add_signed(by);
-            match maker.generate(now, &mut rng) {
+        for step in steps {
+            now = now.saturating_add_signed(step);
+            match generator.generate(now, &mut rng) {
                 Ok(id) => {
-                    prop_assert!(seen.insert(id), "{} twice", kind.format(id));
-                    prop_assert!(kind.node_id(id).is_none_or(|by| by == node));
-                    let known = decode(&kind.format(id)).map_err(|why| TestCaseError::fail(why.message()))?;
-                    prop_assert!(known.iter().any(|it| it.kind == Some(kind) && it.id == id));
-                    for reading in known {
-                        let bits: u32 = reading.parts.iter().map(|part| part.bits).sum();
-                        prop_assert_eq!(bits, reading.bits);
+                    prop_assert!(seen.insert(id), "duplicate ID {}", scheme.format(id));
+                    prop_assert!(scheme.node_id(id).is_none_or(|node_id| node_id == node));
+                    let candidates = decode(&scheme.format(id)).map_err(|error| TestCaseError::fail(error.message()))?;
+                    prop_assert!(candidates.iter().any(|it| it.kind == Some(scheme) && it.id == id));
+                    for candidate in candidates {
+                        let bits: u32 = candidate.parts.iter().map(|part| part.bits).sum();
+                        prop_assert_eq!(bits, candidate.bits);
                     }
                 }
-                Err(GenerateError::Wait(until)) => prop_assert!(until > now, "it waits for the past"),
-                Err(GenerateError::Node) => prop_assert!(node >= kind.max_nodes()),
+                Err(GenerateError::Wait(until)) => prop_assert!(until > now, "retry time should be in the future"),
+                Err(GenerateError::Node) => prop_assert!(node >= scheme.max_nodes()),
                 Err(GenerateError::ClockRegression(_) | GenerateError::Full | GenerateError::Time) => {}
             }
         }
     }
 
     #[test]
-    fn distinct_worker_ids_never_collide(nodes in 2..20_u64, moves in clock_steps()) {
-        for kind in [IdScheme::Snowflake, IdScheme::Discord, IdScheme::Instagram, IdScheme::Composite] {
+    fn distinct_worker_ids_never_collide(nodes in 2..20_u64, steps in clock_steps()) {
+        for scheme in [IdScheme::Snowflake, IdScheme::Discord, IdScheme::Instagram, IdScheme::Composite] {
             let (mut seen, mut rng) = (BTreeSet::new(), Rng::derive(1, 1));
             for node in 0..nodes {
-                let mut maker = IdGenerator::new(kind, node, ClockRegressionPolicy::Refuse);
+                let mut generator = IdGenerator::new(scheme, node, ClockRegressionPolicy::Refuse);
                 let mut now = 1_700_000_000_000_u64;
-                for by in &moves {
-                    now = now.saturating_add_signed(*by);
-                    if let Ok(id) = maker.generate(now, &mut rng) {
+                for step in &steps {
+                    now = now.saturating_add_signed(*step);
+                    if let Ok(id) = generator.generate(now, &mut rng) {
                         prop_assert!(seen.insert(id));
                     }
                 }
@@ -76,12 +76,12 @@ proptest! {
 
     #[test]
     fn ids_increase_with_a_monotonic_clock(steps in prop::collection::vec(0..3_u64, 1..300)) {
-        for kind in [IdScheme::Increment, IdScheme::Uuid7, IdScheme::Ulid, IdScheme::Snowflake, IdScheme::Composite] {
-            let mut maker = IdGenerator::new(kind, 3, ClockRegressionPolicy::Refuse);
+        for scheme in [IdScheme::Increment, IdScheme::Uuid7, IdScheme::Ulid, IdScheme::Snowflake, IdScheme::Composite] {
+            let mut generator = IdGenerator::new(scheme, 3, ClockRegressionPolicy::Refuse);
             let (mut rng, mut now, mut last) = (Rng::derive(2, 2), 1_700_000_000_000, 0);
-            for by in &steps {
-                now += by;
-                if let Ok(id) = maker.generate(now, &mut rng) {
+            for step in &steps {
+                now += step;
+                if let Ok(id) = generator.generate(now, &mut rng) {
                     prop_assert!(id > last);
                     last = id;
                 }
@@ -91,38 +91,38 @@ proptest! {
 
     #[test]
     fn pack_unpack_round_trips(
-        kind in kind(), time in any::<u64>(), node in any::<u64>(), sequence in any::<u64>(), random in any::<u128>(),
+        scheme in scheme(), time in any::<u64>(), node in any::<u64>(), sequence in any::<u64>(), random in any::<u128>(),
     ) {
-        let id = pack(kind.fields(), IdComponents { time, node, type_tag: 0, sequence, random });
-        prop_assert_eq!(pack(kind.fields(), unpack(kind.fields(), id)), id);
+        let id = pack(scheme.fields(), IdComponents { time, node, type_tag: 0, sequence, random });
+        prop_assert_eq!(pack(scheme.fields(), unpack(scheme.fields(), id)), id);
     }
 
     #[test]
     fn decoding_arbitrary_text_never_panics(text in "\\PC{0,60}", digits in "[0-9]{0,45}", hex in "[0-9a-fA-F{}-]{30,46}") {
         for text in [text, digits, hex] {
             match decode(&text) {
-                Ok(readings) => prop_assert!(!readings.is_empty()),
-                Err(why) => prop_assert!(why.message().ends_with('.')),
+                Ok(candidates) => prop_assert!(!candidates.is_empty()),
+                Err(error) => prop_assert!(error.message().starts_with("expected ")),
             }
         }
     }
 
     #[test]
     fn every_u64_decodes(number in any::<u64>()) {
-        let readings = decode(&number.to_string()).map_err(|why| TestCaseError::fail(why.message()))?;
-        prop_assert!(readings.iter().any(|it| it.kind == Some(IdScheme::Increment)));
-        prop_assert!(readings.iter().all(|it| it.id == u128::from(number)));
+        let candidates = decode(&number.to_string()).map_err(|error| TestCaseError::fail(error.message()))?;
+        prop_assert!(candidates.iter().any(|it| it.kind == Some(IdScheme::Increment)));
+        prop_assert!(candidates.iter().all(|it| it.id == u128::from(number)));
     }
 
     #[test]
-    fn leaves_hold_every_key_once(page in 0..12_usize, keys in prop::collection::vec(0..500_u128, 0..600)) {
-        let (mut leaves, mut known) = (LeafPages::new(page), BTreeSet::new());
+    fn leaves_hold_every_key_once(capacity in 0..12_usize, keys in prop::collection::vec(0..500_u128, 0..600)) {
+        let (mut leaves, mut expected) = (LeafPages::new(capacity), BTreeSet::new());
         for key in keys {
-            prop_assert_eq!(leaves.insert(key) != LeafInsert::Duplicate, known.insert(key));
+            prop_assert_eq!(leaves.insert(key) != LeafInsert::Duplicate, expected.insert(key));
         }
-        prop_assert_eq!(leaves.len(), known.len() as u64);
-        prop_assert_eq!(leaves.leaf_sizes().sum::<usize>(), known.len());
-        prop_assert!(leaves.leaf_sizes().all(|held| held <= page.max(2)));
+        prop_assert_eq!(leaves.len(), expected.len() as u64);
+        prop_assert_eq!(leaves.leaf_sizes().sum::<usize>(), expected.len());
+        prop_assert!(leaves.leaf_sizes().all(|size| size <= capacity.max(2)));
         prop_assert!(leaves.fill_ppm() <= 1_000_000 && leaves.rightmost_ppm() <= 1_000_000);
         prop_assert_eq!(leaves.leaf_count(), leaves.splits() + 1);
     }

@@ -70,7 +70,7 @@ pub(super) fn check_run(run: &RandomRun) -> IsolationReport {
         }
     }
     let number =
-        |symbol: Symbol| known.iter().find(|(it, _)| *it == symbol).map_or(0, |(_, it)| *it);
+        |symbol: Symbol| known.iter().find(|entry| entry.0 == symbol).map_or(0, |entry| entry.1);
     let matches = |filter: Filter| {
         move |key: Symbol, value: Symbol| match value {
             ABSENT => filter.covers_key(number(key)),
@@ -174,7 +174,7 @@ fn every_planted_bug_is_caught() {
         let mut caught =
             |_: &u32| !check_run(&random_run_with_bugs(level, bugs, &mut rng)).allows(guarantee);
         let found = (0..4_000).filter(&mut caught).take(3).count();
-        assert_eq!(found, 3, "{bug:?} breaks {guarantee} at {level:?}");
+        assert_eq!(found, 3, "{bug:?} should violate {guarantee} at {level:?}");
     }
 }
 
@@ -271,7 +271,7 @@ fn ssi_aborts_where_it_must_and_its_false_positives_are_counted() {
         false_positives += u32::from(is_serializable && differs);
     }
     std::println!(
-        "10000 plays: SSI had to abort in {necessary}, and did so needlessly in {false_positives}"
+        "SSI aborts in 10000 runs: {necessary} necessary, {false_positives} false positives"
     );
     assert!(necessary > 100 && false_positives < necessary, "{necessary} {false_positives}");
 }
@@ -309,6 +309,6 @@ fn assert_guarantees(levels: &[Guarantee]) {
             false_positives * 2 <= rejected.max(1),
             "{level:?}: {false_positives} of {rejected}"
         );
-        assert!(!serializable || failed > rounds / 40, "{level:?}: {failed} refused");
+        assert!(!serializable || failed > rounds / 40, "{level:?}: only {failed} runs had an abort");
     }
 }

@@ -23,8 +23,8 @@ fn duplicate_key_error_keeps_shared_lock() {
         IsolationLevel::SqlServerSerializable,
     ] {
         assert_eq!(
-            outcomes(level, "1 i1=5; 3 r1; 3 c; 2 d1; 1 r1; 1 c"),
-            "exists 1=10 ok w 1=10 ok 2:ok"
+            outcomes(level, "T1 insert 1=5; T3 read 1; T3 commit; T2 delete 1; T1 read 1; T1 commit"),
+            "duplicate-key 1=10 ok blocked 1=10 ok T2:ok"
         );
     }
 }
@@ -32,16 +32,16 @@ fn duplicate_key_error_keeps_shared_lock() {
 #[test]
 fn wait_on_aborted_insert_leaves_no_lock() {
     assert_eq!(
-        outcomes(IsolationLevel::LockedReadCommitted, "1 i3=30; 2 r3; 1 a; 3 i3=31"),
-        "ok w ok 2:none ok"
+        outcomes(IsolationLevel::LockedReadCommitted, "T1 insert 3=30; T2 read 3; T1 abort; T3 insert 3=31"),
+        "ok blocked ok T2:none ok"
     );
 }
 
 #[test]
 fn an_optimistic_read_for_update_prevents_write_skew() {
     assert_eq!(
-        outcomes(IsolationLevel::TiDbOptimistic, "1 l2; 2 l1; 1 u1=0; 2 u2=0; 1 c; 2 c"),
-        "2=20 1=10 ok ok ok cu"
+        outcomes(IsolationLevel::TiDbOptimistic, "T1 lock 2; T2 lock 1; T1 update 1=0; T2 update 2=0; T1 commit; T2 commit"),
+        "2=20 1=10 ok ok ok conflict"
     );
 }
 
@@ -54,8 +54,8 @@ fn serializable_commit_preserves_weaker_snapshots() {
     ];
     let outcomes =
         |steps| Schedule::run_with_levels(levels, DeadlockPolicy::Detect, steps).outcomes.join(" ");
-    assert_eq!(outcomes("1 r1; 2 u1=11; 2 c; 1 r1"), "1=10 ok ok 1=10");
-    assert_eq!(outcomes("2 u1=11; 1 r1; 2 c; 1 r1"), "ok 1=10 ok 1=10");
+    assert_eq!(outcomes("T1 read 1; T2 update 1=11; T2 commit; T1 read 1"), "1=10 ok ok 1=10");
+    assert_eq!(outcomes("T2 update 1=11; T1 read 1; T2 commit; T1 read 1"), "ok 1=10 ok 1=10");
 }
 
 #[test]
@@ -72,11 +72,11 @@ fn levels_with_and_without_a_lock_table_see_each_other() {
             steps,
         )
     };
-    assert_eq!(yugabyte("2 u1=11; 1 r1"), "ok locked");
-    assert_eq!(yugabyte("1 r*; 2 u1=11; 3 i3=30"), "1=10,2=20 locked locked");
+    assert_eq!(yugabyte("T2 update 1=11; T1 read 1"), "ok locked");
+    assert_eq!(yugabyte("T1 read *; T2 update 1=11; T3 insert 3=30"), "1=10,2=20 locked locked");
     let tidb =
         |steps| outcomes(IsolationLevel::TiDbOptimistic, IsolationLevel::TiDbRepeatableRead, steps);
-    assert_eq!(tidb("1 u1=50; 2 u1+1; 1 c; 2 c; 3 r1"), "ok ok locked ok 1=11");
+    assert_eq!(tidb("T1 update 1=50; T2 update 1+1; T1 commit; T2 commit; T3 read 1"), "ok ok locked ok 1=11");
 }
 
 /// Runs four sessions of back-to-back transactions using every engine feature.
@@ -103,7 +103,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
                 ReadOnlyMode::AsOf(Timestamp(engine.gc_watermark.max(1))),
             ];
             match modes.get(rng.below(15) as usize) {
-                Some(mode) => engine.begin_read_only(level, *mode).expect("it is kept"),
+                Some(mode) => engine.begin_read_only(level, *mode).expect("the snapshot at the GC watermark should be readable"),
                 None => engine.begin(level),
             }
         });
@@ -142,7 +142,7 @@ fn long_run(levels: &[IsolationLevel], seed: u64) -> RandomRun {
             );
             next = engine.resume_next();
         }
-        assert!(waiting.len() < open.iter().flatten().count().max(1), "{levels:?} {seed}: stuck");
+        assert!(waiting.len() < open.iter().flatten().count().max(1), "{levels:?} {seed}: all sessions are blocked");
     }
     let (rows, accesses) = (engine.rows(), engine.take_accesses());
     RandomRun {

@@ -8,8 +8,9 @@ use alloc::vec::Vec;
 use shardlab_base::Rng;
 
 const ROWS: [(i64, i64); 4] = [(1, 10), (2, 20), (3, 30), (4, 40)];
+const COMMIT_PROBABILITY_PPM: u32 = 300_000;
 
-/// Resumes waiters in both engines and removes finished ones from `waits`.
+/// Resumes waiters in both engines and removes finished ones from `blocked`.
 fn resume_all(engines: &mut [Engine; 2], waits: &mut Vec<TransactionId>) {
     loop {
         let [expected, actual] = engines.each_mut().map(Engine::resume_next);
@@ -49,7 +50,7 @@ fn gc_and_fast_path_preserve_results() {
                 if waits.contains(&id) {
                     continue;
                 }
-                let ends = rng.bernoulli(300_000);
+                let ends = rng.bernoulli(COMMIT_PROBABILITY_PPM);
                 let statement = random_statement(&mut rng);
                 let [expected, actual] = engines.each_mut().map(|engine| match ends {
                     true => engine.commit(id),
@@ -71,7 +72,7 @@ fn gc_and_fast_path_preserve_results() {
                 retained[1] + engines[1].retained_count(),
             ];
         }
-        assert!(collected > 100, "{level:?}: {collected} versions were forgotten");
+        assert!(collected > 100, "{level:?}: only {collected} versions were collected");
         assert!(retained[1] * 2 < retained[0], "{level:?}: {retained:?}");
     }
 }

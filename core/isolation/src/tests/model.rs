@@ -9,6 +9,7 @@ use alloc::vec::Vec;
 use shardlab_base::Rng;
 
 const KEYS: u64 = 200;
+const ABORT_PROBABILITY_PPM: u32 = 200_000;
 
 fn model_read(
     list: &[(Timestamp, Key, Option<Value>)],
@@ -48,7 +49,7 @@ fn historical_reads_match_model() {
             assert_eq!(
                 engine.execute(writer, statement),
                 StatementStatus::Done(StatementOutput::Changed(1)),
-                "no reader blocks a writer"
+                "readers should not block the writer"
             );
             let filters = [
                 Filter::Key(key),
@@ -65,7 +66,7 @@ fn historical_reads_match_model() {
                 );
                 compared += 1;
             }
-            if rng.bernoulli(200_000) {
+            if rng.bernoulli(ABORT_PROBABILITY_PPM) {
                 engine.abort(writer);
             } else {
                 engine.commit(writer);

@@ -10,15 +10,17 @@ use crate::{
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
+const COMMIT_PROBABILITY_PPM: u32 = 400_000;
+
 #[test]
 fn deadlock_prevention_aborts_younger_transaction() {
     for level in [IsolationLevel::LockedSerializable, IsolationLevel::ReadCommitted] {
         let outcomes =
             |mode, steps| Schedule::run_with_policy(level, mode, steps).outcomes.join(" ");
-        let (old_asks, young_asks) = ("2 u1=12; 1 u1=11; 2 c", "1 u1=11; 2 u1=12; 1 c");
+        let (old_asks, young_asks) = ("T2 update 1=12; T1 update 1=11; T2 commit", "T1 update 1=11; T2 update 1=12; T1 commit");
         assert_eq!(outcomes(DeadlockPolicy::WoundWait, old_asks), "ok ok wounded");
-        assert_eq!(outcomes(DeadlockPolicy::WoundWait, young_asks), "ok w ok 2:ok");
-        assert_eq!(outcomes(DeadlockPolicy::WaitDie, old_asks), "ok w ok 1:ok");
+        assert_eq!(outcomes(DeadlockPolicy::WoundWait, young_asks), "ok blocked ok T2:ok");
+        assert_eq!(outcomes(DeadlockPolicy::WaitDie, old_asks), "ok blocked ok T1:ok");
         assert_eq!(outcomes(DeadlockPolicy::WaitDie, young_asks), "ok died ok");
     }
 }
@@ -39,13 +41,16 @@ fn a_retry_is_as_old_as_its_first_attempt() {
 #[test]
 fn a_safe_snapshot_is_not_tracked_and_a_deferrable_reader_waits_for_one() {
     let run = |steps| Schedule::run(IsolationLevel::Serializable, steps);
-    assert_eq!(run("1 o; 1 r*; 1 r1").engine.tracked_reads(), 0);
-    assert_eq!(run("1 r*; 1 r1").engine.tracked_reads(), 2);
+    assert_eq!(run("T1 begin-read-only; T1 read *; T1 read 1").engine.tracked_reads(), 0);
+    assert_eq!(run("T1 read *; T1 read 1").engine.tracked_reads(), 2);
     let outcomes = |steps| run(steps).outcomes[4..].join(" ");
-    assert_eq!(outcomes("1 r*; 2 u2+5; 2 c; 3 o; 3 r*; 1 u1=0"), "1=10,2=25 rw");
-    assert_eq!(outcomes("1 r*; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=0,2=25");
+    assert_eq!(outcomes("T1 read *; T2 update 2+5; T2 commit; T3 begin-read-only; T3 read *; \
+             T1 update 1=0"), "1=10,2=25 unserializable");
+    assert_eq!(outcomes("T1 read *; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
+             T1 update 1=0; T1 commit"), "blocked ok ok T3:1=0,2=25");
     // The first snapshot turns out to be safe, and is kept.
-    assert_eq!(outcomes("1 r1; 2 u2+5; 2 c; 3 oD; 3 r*; 1 u1=0; 1 c"), "w ok ok 3:1=10,2=25");
+    assert_eq!(outcomes("T1 read 1; T2 update 2+5; T2 commit; T3 begin-deferrable; T3 read *; \
+             T1 update 1=0; T1 commit"), "blocked ok ok T3:1=10,2=25");
 }
 
 #[derive(Default)]
@@ -68,7 +73,7 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
     while clients.iter().any(|it| !it.ended) {
         assert!(
             clients.iter().any(|it| !it.ended && !it.waits),
-            "{level:?} {deadlocks:?} {seed}: stuck"
+            "{level:?} {deadlocks:?} {seed}: all clients are blocked"
         );
         let client = &mut clients[rng.below(4) as usize];
         if client.ended || client.waits {
@@ -86,11 +91,11 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
             ];
             client.mode = modes.get(rng.below(9) as usize).copied();
             match client.mode {
-                Some(mode) => engine.begin_read_only(level, mode).expect("nothing is collected"),
+                Some(mode) => engine.begin_read_only(level, mode).expect("no version has been garbage-collected"),
                 None => engine.begin(level),
             }
         });
-        client.ended = !client.statements.is_empty() && rng.bernoulli(400_000);
+        client.ended = !client.statements.is_empty() && rng.bernoulli(COMMIT_PROBABILITY_PPM);
         let step = if client.ended {
             engine.commit(id)
         } else {
@@ -101,7 +106,7 @@ fn run(level: IsolationLevel, deadlocks: DeadlockPolicy, seed: u64) -> u32 {
         };
         let mut next = Some((id, step));
         while let Some((id, step)) = next {
-            let at = |id| clients.iter().position(|it| it.id == Some(id)).expect("one of these");
+            let at = |id| clients.iter().position(|it| it.id == Some(id)).expect("every transaction should have a client");
             let index = at(id);
             if let StatementStatus::Failed(failure) = step
                 && !matches!(failure, TxnError::Aborted | TxnError::Exists)

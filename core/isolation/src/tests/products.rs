@@ -1,24 +1,31 @@
 //! Hermitage's published results for products other than PostgreSQL.
+//!
+//! The parent module explains the anomaly names and the schedule notation.
 
 use super::Schedule;
 use crate::IsolationLevel;
 
+/// Each case is an anomaly name, a level, a schedule and its expected outcomes.
 fn assert_schedules(cases: &[(&str, IsolationLevel, &str, &str)]) {
     for (name, level, steps, expected) in cases {
         assert_eq!(Schedule::run(*level, steps).outcomes.join(" "), *expected, "{name} {level:?}");
     }
 }
 
-const G0: &str = "1 u1=11; 2 u1=12; 1 u2=21; 1 c; 3 r*; 2 u2=22; 2 c; 3 r*";
-const G1A: &str = "1 u1=101; 2 r*; 1 a; 2 r*; 2 c";
-const G1B: &str = "1 u1=101; 2 r*; 1 u1=11; 1 c; 2 r*; 2 c";
-const G1C: &str = "1 u1=11; 2 u2=22; 1 r2; 2 r1; 1 c; 2 c";
-const OTV: &str = "1 u1=11; 1 u2=19; 2 u1=12; 1 c; 3 r*; 2 u2=18; 3 r*; 2 c; 3 r*; 3 c";
-const PMP: &str = "1 rv30; 2 i3=30; 2 c; 1 r%3; 1 c";
-const P4: &str = "1 r1; 2 r1; 1 u1=11; 2 u1=11; 1 c; 2 c";
-const G_SINGLE: &str = "1 r1; 2 r1; 2 r2; 2 u1=12; 2 u2=18; 2 c; 1 r2; 1 c";
-const G2_ITEM: &str = "1 r*; 2 r*; 1 u1=11; 2 u2=21; 1 c; 2 c";
-const G2: &str = "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c; 2 c; 3 r%3";
+const G0: &str = "T1 update 1=11; T2 update 1=12; T1 update 2=21; T1 commit; T3 read *; \
+    T2 update 2=22; T2 commit; T3 read *";
+const G1A: &str = "T1 update 1=101; T2 read *; T1 abort; T2 read *; T2 commit";
+const G1B: &str = "T1 update 1=101; T2 read *; T1 update 1=11; T1 commit; T2 read *; T2 commit";
+const G1C: &str = "T1 update 1=11; T2 update 2=22; T1 read 2; T2 read 1; T1 commit; T2 commit";
+const OTV: &str = "T1 update 1=11; T1 update 2=19; T2 update 1=12; T1 commit; T3 read *; \
+    T2 update 2=18; T3 read *; T2 commit; T3 read *; T3 commit";
+const PMP: &str = "T1 read value:30; T2 insert 3=30; T2 commit; T1 read multiple-of:3; T1 commit";
+const P4: &str = "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit; T2 commit";
+const G_SINGLE: &str = "T1 read 1; T2 read 1; T2 read 2; T2 update 1=12; T2 update 2=18; T2 commit; \
+    T1 read 2; T1 commit";
+const G2_ITEM: &str = "T1 read *; T2 read *; T1 update 1=11; T2 update 2=21; T1 commit; T2 commit";
+const G2: &str = "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+    T1 commit; T2 commit; T3 read multiple-of:3";
 
 #[test]
 fn mysql_matches_hermitage() {
@@ -27,81 +34,87 @@ fn mysql_matches_hermitage() {
         MySqlRepeatableRead as Repeatable, MySqlSerializable as Serializable,
     };
     assert_schedules(&[
-        ("g0", Uncommitted, G0, "ok w ok ok 2:ok 1=12,2=21 ok ok 1=12,2=22"),
+        ("g0", Uncommitted, G0, "ok blocked ok ok T2:ok 1=12,2=21 ok ok 1=12,2=22"),
         ("g1a", Uncommitted, G1A, "ok 1=101,2=20 ok 1=10,2=20 ok"),
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Uncommitted, G1B, "ok 1=101,2=20 ok ok 1=11,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Uncommitted, G1C, "ok ok 2=22 1=11 ok ok"),
         ("g1c", Committed, G1C, "ok ok 2=20 1=10 ok ok"),
-        ("otv", Uncommitted, OTV, "ok ok w ok 2:ok 1=12,2=19 ok 1=12,2=18 ok 1=12,2=18 ok"),
-        ("otv", Committed, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        ("otv", Uncommitted, OTV, "ok ok blocked ok T2:ok 1=12,2=19 ok 1=12,2=18 ok 1=12,2=18 ok"),
+        ("otv", Committed, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
         ("pmp", Committed, PMP, "none ok ok 3=30 ok"),
         ("pmp", Repeatable, PMP, "none ok ok none ok"),
         (
             "pmp-write",
             Committed,
-            "1 u*+10; 2 r*; 2 dv20; 1 c; 2 r*; 2 c",
-            "ok 1=10,2=20 w ok 2:ok 2=30 ok",
+            "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit",
+            "ok 1=10,2=20 blocked ok T2:ok 2=30 ok",
         ),
         (
             "pmp-write",
             Repeatable,
-            "1 u*+10; 2 rv20; 2 dv20; 1 c; 2 r*; 2 c",
-            "ok 2=20 w ok 2:ok 2=20 ok",
+            "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit; T2 read *; \
+             T2 commit",
+            "ok 2=20 blocked ok T2:ok 2=20 ok",
         ),
         (
             "pmp-write",
             Serializable,
-            "2 rv20; 1 u*+10; 2 dv20; 1 a; 2 c",
-            "2=20 w ok 1:deadlock ok ok",
+            "T2 read value:20; T1 update *+10; T2 delete value:20; T1 abort; T2 commit",
+            "2=20 blocked ok T1:deadlock ok ok",
         ),
-        ("p4", Repeatable, P4, "1=10 1=10 ok w ok 2:ok ok"),
+        ("p4", Repeatable, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
         (
             "p4",
             Serializable,
-            "1 r1; 2 r1; 1 u1=11; 2 u1=11; 1 c; 2 a",
-            "1=10 1=10 w deadlock 1:ok ok ok",
+            "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit; T2 abort",
+            "1=10 1=10 blocked deadlock T1:ok ok ok",
         ),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         ("g-single", Repeatable, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
             "g-single-predicate",
             Repeatable,
-            "1 r%5; 2 uv10=12; 2 c; 1 r%3; 1 c",
+            "T1 read multiple-of:5; T2 update value:10=12; T2 commit; T1 read multiple-of:3; \
+             T1 commit",
             "1=10,2=20 ok ok none ok",
         ),
         (
             "g-single-write",
             Repeatable,
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20; 1 r2; 1 c",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20; T1 read 2; T1 commit",
             "1=10 1=10,2=20 ok ok ok ok 2=20 ok",
         ),
         (
             "g-single-write",
             Serializable,
-            "1 r1; 2 r*; 2 u1=12; 1 dv20; 2 u2=18; 1 a; 2 c",
-            "1=10 1=10,2=20 w deadlock 2:ok ok ok ok",
+            "T1 read 1; T2 read *; T2 update 1=12; T1 delete value:20; T2 update 2=18; \
+             T1 abort; T2 commit",
+            "1=10 1=10,2=20 blocked deadlock T2:ok ok ok ok",
         ),
         ("g2-item", Repeatable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
         (
             "g2-item",
             Serializable,
-            "1 r*; 2 r*; 1 u1=11; 2 u2=21; 1 c; 2 a",
-            "1=10,2=20 1=10,2=20 w deadlock 1:ok ok ok",
+            "T1 read *; T2 read *; T1 update 1=11; T2 update 2=21; T1 commit; T2 abort",
+            "1=10,2=20 1=10,2=20 blocked deadlock T1:ok ok ok",
         ),
         ("g2", Repeatable, G2, "none none ok ok ok ok 3=30,4=42"),
         (
             "g2",
             Serializable,
-            "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c; 2 a",
-            "none none w deadlock 1:ok ok ok",
+            "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+             T1 commit; T2 abort",
+            "none none blocked deadlock T1:ok ok ok",
         ),
         (
             "g2-two-edges",
             Serializable,
-            "1 r*; 2 u2+5; 3 r*; 1 u1=0; 3 c; 1 c; 2 a",
-            "1=10,2=20 w w w 2:deadlock 3:1=10,2=20 ok 1:ok ok ok",
+            "T1 read *; T2 update 2+5; T3 read *; T1 update 1=0; T3 commit; T1 commit; \
+             T2 abort",
+            "1=10,2=20 blocked blocked blocked T2:deadlock T3:1=10,2=20 ok T1:ok ok ok",
         ),
     ]);
 }
@@ -109,103 +122,113 @@ fn mysql_matches_hermitage() {
 #[test]
 fn sql_server_matches_hermitage() {
     use IsolationLevel::{
-        SqlServerReadCommitted as Committed, SqlServerReadCommittedSnapshot as Each,
+        SqlServerReadCommitted as Committed, SqlServerReadCommittedSnapshot as CommittedSnapshot,
         SqlServerReadUncommitted as Uncommitted, SqlServerRepeatableRead as Repeatable,
         SqlServerSerializable as Serializable, SqlServerSnapshot as Snapshot,
     };
     assert_schedules(&[
-        ("g0", Uncommitted, G0, "ok w ok ok 2:ok 1=12,2=21 ok ok 1=12,2=22"),
+        ("g0", Uncommitted, G0, "ok blocked ok ok T2:ok 1=12,2=21 ok ok 1=12,2=22"),
         ("g1a", Uncommitted, G1A, "ok 1=101,2=20 ok 1=10,2=20 ok"),
-        ("g1a", Committed, "1 u1=101; 2 r*; 1 a; 2 c", "ok w ok 2:1=10,2=20 ok"),
-        ("g1a", Each, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
+        ("g1a", Committed, "T1 update 1=101; T2 read *; T1 abort; T2 commit", "ok blocked ok T2:1=10,2=20 ok"),
+        ("g1a", CommittedSnapshot, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Uncommitted, G1B, "ok 1=101,2=20 ok ok 1=11,2=20 ok"),
-        ("g1b", Committed, "1 u1=101; 2 r*; 1 u1=11; 1 c; 2 c", "ok w ok ok 2:1=11,2=20 ok"),
-        ("g1b", Each, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
+        ("g1b", Committed, "T1 update 1=101; T2 read *; T1 update 1=11; T1 commit; T2 commit", "ok blocked ok ok T2:1=11,2=20 ok"),
+        ("g1b", CommittedSnapshot, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Uncommitted, G1C, "ok ok 2=22 1=11 ok ok"),
-        ("g1c", Committed, "1 u1=11; 2 u2=22; 1 r2; 2 r1; 1 c", "ok ok w deadlock 1:2=20 ok"),
-        ("g1c", Each, G1C, "ok ok 2=20 1=10 ok ok"),
-        ("otv", Uncommitted, OTV, "ok ok w ok 2:ok 1=12,2=19 ok 1=12,2=18 ok 1=12,2=18 ok"),
+        ("g1c", Committed, "T1 update 1=11; T2 update 2=22; T1 read 2; T2 read 1; T1 commit", "ok ok blocked deadlock T1:2=20 ok"),
+        ("g1c", CommittedSnapshot, G1C, "ok ok 2=20 1=10 ok ok"),
+        ("otv", Uncommitted, OTV, "ok ok blocked ok T2:ok 1=12,2=19 ok 1=12,2=18 ok 1=12,2=18 ok"),
         (
             "otv",
             Committed,
-            "1 u1=11; 1 u2=19; 2 u1=12; 1 c; 3 r*; 2 u2=18; 2 c; 3 c",
-            "ok ok w ok 2:ok w ok ok 3:1=12,2=18 ok",
+            "T1 update 1=11; T1 update 2=19; T2 update 1=12; T1 commit; T3 read *; \
+             T2 update 2=18; T2 commit; T3 commit",
+            "ok ok blocked ok T2:ok blocked ok ok T3:1=12,2=18 ok",
         ),
-        ("otv", Each, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        ("otv", CommittedSnapshot, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
         ("pmp", Committed, PMP, "none ok ok 3=30 ok"),
-        ("pmp", Each, PMP, "none ok ok 3=30 ok"),
+        ("pmp", CommittedSnapshot, PMP, "none ok ok 3=30 ok"),
         ("pmp", Repeatable, PMP, "none ok ok 3=30 ok"),
         ("pmp", Snapshot, PMP, "none ok ok none ok"),
-        ("pmp", Serializable, "1 rv30; 2 i3=30; 1 r%3; 1 c; 2 c", "none w none ok 2:ok ok"),
+        ("pmp", Serializable, "T1 read value:30; T2 insert 3=30; T1 read multiple-of:3; T1 commit; T2 commit", "none blocked none ok T2:ok ok"),
         (
             "pmp-write",
             Committed,
-            "2 r*; 1 u*+10; 2 r*; 1 c; 2 dv20; 2 r*; 2 c",
-            "1=10,2=20 ok w ok 2:1=20,2=30 ok 2=30 ok",
+            "T2 read *; T1 update *+10; T2 read *; T1 commit; T2 delete value:20; T2 read *; \
+             T2 commit",
+            "1=10,2=20 ok blocked ok T2:1=20,2=30 ok 2=30 ok",
         ),
-        ("pmp-write", Each, "1 u*+10; 2 rv20; 2 dv20; 1 c; 2 r*; 2 c", "ok 2=20 w ok 2:ok 2=30 ok"),
-        ("pmp-write", Repeatable, "2 r*; 1 u*+10; 2 dv20; 1 c", "1=10,2=20 w deadlock 1:ok ok"),
-        ("pmp-write", Snapshot, "1 u*+10; 2 rv20; 2 dv20; 1 c", "ok 2=20 w ok 2:cu"),
-        ("pmp-write", Serializable, "2 rv20; 1 u*+10; 2 dv20; 1 c", "2=20 w deadlock 1:ok ok"),
-        ("p4", Committed, P4, "1=10 1=10 ok w ok 2:ok ok"),
-        ("p4", Each, P4, "1=10 1=10 ok w ok 2:ok ok"),
-        ("p4", Repeatable, "1 r1; 2 r1; 1 u1=11; 2 u1=11; 1 c", "1=10 1=10 w deadlock 1:ok ok"),
-        ("p4", Snapshot, "1 r1; 2 r1; 1 u1=11; 2 u1=11; 1 c", "1=10 1=10 ok w ok 2:cu"),
+        ("pmp-write", CommittedSnapshot, "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit; T2 read *; \
+             T2 commit", "ok 2=20 blocked ok T2:ok 2=30 ok"),
+        ("pmp-write", Repeatable, "T2 read *; T1 update *+10; T2 delete value:20; T1 commit", "1=10,2=20 blocked deadlock T1:ok ok"),
+        ("pmp-write", Snapshot, "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit", "ok 2=20 blocked ok T2:conflict"),
+        ("pmp-write", Serializable, "T2 read value:20; T1 update *+10; T2 delete value:20; T1 commit", "2=20 blocked deadlock T1:ok ok"),
+        ("p4", Committed, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
+        ("p4", CommittedSnapshot, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
+        ("p4", Repeatable, "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit", "1=10 1=10 blocked deadlock T1:ok ok"),
+        ("p4", Snapshot, "T1 read 1; T2 read 1; T1 update 1=11; T2 update 1=11; T1 commit", "1=10 1=10 ok blocked ok T2:conflict"),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
-        ("g-single", Each, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
+        ("g-single", CommittedSnapshot, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         (
             "g-single",
             Repeatable,
-            "1 r1; 2 r1; 2 r2; 2 u1=12; 1 r2; 1 c; 2 u2=18; 2 c",
-            "1=10 1=10 2=20 w 2=20 ok 2:ok ok ok",
+            "T1 read 1; T2 read 1; T2 read 2; T2 update 1=12; T1 read 2; T1 commit; \
+             T2 update 2=18; T2 commit",
+            "1=10 1=10 2=20 blocked 2=20 ok T2:ok ok ok",
         ),
         ("g-single", Snapshot, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
             "g-single-predicate",
             Repeatable,
-            "1 r%5; 2 i3=30; 2 c; 1 r%3; 1 c",
+            "T1 read multiple-of:5; T2 insert 3=30; T2 commit; T1 read multiple-of:3; \
+             T1 commit",
             "1=10,2=20 ok ok 3=30 ok",
         ),
         (
             "g-single-predicate",
             Snapshot,
-            "1 r%5; 2 i3=30; 2 c; 1 r%3; 1 c",
+            "T1 read multiple-of:5; T2 insert 3=30; T2 commit; T1 read multiple-of:3; \
+             T1 commit",
             "1=10,2=20 ok ok none ok",
         ),
         (
             "g-single-predicate",
             Serializable,
-            "1 r%5; 2 i3=30; 1 r%3; 1 c; 2 c",
-            "1=10,2=20 w none ok 2:ok ok",
+            "T1 read multiple-of:5; T2 insert 3=30; T1 read multiple-of:3; T1 commit; \
+             T2 commit",
+            "1=10,2=20 blocked none ok T2:ok ok",
         ),
         (
             "g-single-write",
             Repeatable,
-            "1 r1; 2 r*; 2 u1=12; 1 dv20; 2 u2=18; 2 c",
-            "1=10 1=10,2=20 w deadlock 2:ok ok ok",
+            "T1 read 1; T2 read *; T2 update 1=12; T1 delete value:20; T2 update 2=18; \
+             T2 commit",
+            "1=10 1=10,2=20 blocked deadlock T2:ok ok ok",
         ),
         (
             "g-single-write",
             Snapshot,
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20",
-            "1=10 1=10,2=20 ok ok ok cu",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20",
+            "1=10 1=10,2=20 ok ok ok conflict",
         ),
         (
             "g2-item",
             Repeatable,
-            "1 r*; 2 r*; 1 u1=11; 2 u2=21; 1 c",
-            "1=10,2=20 1=10,2=20 w deadlock 1:ok ok",
+            "T1 read *; T2 read *; T1 update 1=11; T2 update 2=21; T1 commit",
+            "1=10,2=20 1=10,2=20 blocked deadlock T1:ok ok",
         ),
         ("g2-item", Snapshot, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
         ("g2", Repeatable, G2, "none none ok ok ok ok 3=30,4=42"),
         ("g2", Snapshot, G2, "none none ok ok ok ok 3=30,4=42"),
-        ("g2", Serializable, "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c", "none none w deadlock 1:ok ok"),
+        ("g2", Serializable, "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+             T1 commit", "none none blocked deadlock T1:ok ok"),
         // Hermitage has T3 read 2 = 20, although 25 is already committed.
         (
             "g2-two-edges",
             Serializable,
-            "1 r*; 2 u2+5; 3 r*; 1 u1=0; 2 c; 3 c",
-            "1=10,2=20 w w deadlock 2:ok ok 3:1=10,2=25 ok",
+            "T1 read *; T2 update 2+5; T3 read *; T1 update 1=0; T2 commit; T3 commit",
+            "1=10,2=20 blocked blocked deadlock T2:ok ok T3:1=10,2=25 ok",
         ),
     ]);
 }
@@ -214,29 +237,30 @@ fn sql_server_matches_hermitage() {
 fn oracle_matches_hermitage() {
     use IsolationLevel::{OracleReadCommitted as Committed, OracleSerializable as Serializable};
     assert_schedules(&[
-        ("g0", Committed, G0, "ok w ok ok 2:ok 1=11,2=21 ok ok 1=12,2=22"),
+        ("g0", Committed, G0, "ok blocked ok ok T2:ok 1=11,2=21 ok ok 1=12,2=22"),
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Committed, G1C, "ok ok 2=20 1=10 ok ok"),
-        ("otv", Committed, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        ("otv", Committed, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
         ("pmp", Committed, PMP, "none ok ok 3=30 ok"),
         ("pmp", Serializable, PMP, "none ok ok none ok"),
         (
             "pmp-write",
             Committed,
-            "1 u*+10; 2 r*; 2 dv20; 1 c; 2 r*; 2 c",
-            "ok 1=10,2=20 w ok 2:ok 2=30 ok",
+            "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit",
+            "ok 1=10,2=20 blocked ok T2:ok 2=30 ok",
         ),
-        ("pmp-write", Serializable, "1 u*+10; 2 dv20; 1 c; 2 a", "ok w ok 2:cu ok"),
-        ("p4", Committed, P4, "1=10 1=10 ok w ok 2:ok ok"),
-        ("p4", Serializable, P4, "1=10 1=10 ok w ok 2:cu undone"),
+        ("pmp-write", Serializable, "T1 update *+10; T2 delete value:20; T1 commit; T2 abort", "ok blocked ok T2:conflict ok"),
+        ("p4", Committed, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
+        ("p4", Serializable, P4, "1=10 1=10 ok blocked ok T2:conflict rolled-back"),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         ("g-single", Serializable, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
             "g-single-write",
             Serializable,
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20; 1 a",
-            "1=10 1=10,2=20 ok ok ok cu ok",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20; T1 abort",
+            "1=10 1=10,2=20 ok ok ok conflict ok",
         ),
         ("g2-item", Serializable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
         ("g2", Committed, G2, "none none ok ok ok ok 3=30,4=42"),
@@ -246,7 +270,8 @@ fn oracle_matches_hermitage() {
         (
             "g2-two-edges",
             Serializable,
-            "1 r*; 2 u2+5; 2 c; 3 r*; 3 c; 1 u1=0; 1 c",
+            "T1 read *; T2 update 2+5; T2 commit; T3 read *; T3 commit; T1 update 1=0; \
+             T1 commit",
             "1=10,2=20 ok ok 1=10,2=25 ok ok ok",
         ),
     ]);
@@ -259,28 +284,30 @@ fn tidb_matches_hermitage() {
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Committed, G1C, "ok ok 2=20 1=10 ok ok"),
-        ("otv", Committed, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        ("otv", Committed, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
         ("pmp", Committed, PMP, "none ok ok 3=30 ok"),
         ("pmp", Repeatable, PMP, "none ok ok none ok"),
         (
             "pmp-write",
             Committed,
-            "1 u*+10; 2 r*; 2 dv20; 1 c; 2 r*; 2 c",
-            "ok 1=10,2=20 w ok 2:ok 2=30 ok",
+            "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit",
+            "ok 1=10,2=20 blocked ok T2:ok 2=30 ok",
         ),
         (
             "pmp-write",
             Repeatable,
-            "1 u*+10; 2 rv20; 2 dv20; 1 c; 2 r*; 2 c",
-            "ok 2=20 w ok 2:ok 2=20 ok",
+            "T1 update *+10; T2 read value:20; T2 delete value:20; T1 commit; T2 read *; \
+             T2 commit",
+            "ok 2=20 blocked ok T2:ok 2=20 ok",
         ),
-        ("p4", Repeatable, P4, "1=10 1=10 ok w ok 2:ok ok"),
+        ("p4", Repeatable, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         ("g-single", Repeatable, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
             "g-single-write",
             Repeatable,
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20; 1 r2; 1 c",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20; T1 read 2; T1 commit",
             "1=10 1=10,2=20 ok ok ok ok 2=20 ok",
         ),
         ("g2-item", Repeatable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
@@ -292,34 +319,37 @@ fn tidb_matches_hermitage() {
 fn foundationdb_matches_hermitage() {
     let level = IsolationLevel::Optimistic;
     assert_schedules(&[
-        ("g0", level, G0, "ok ok ok ok 1=11,2=21 ok cu 1=11,2=21"),
+        ("g0", level, G0, "ok ok ok ok 1=11,2=21 ok conflict 1=11,2=21"),
         ("g1a", level, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", level, G1B, "ok 1=10,2=20 ok ok 1=10,2=20 ok"),
         // Hermitage omits T2's outcome. The two cannot both commit.
-        ("g1c", level, "1 u1=11; 2 u2=22; 1 r*; 2 r*; 1 c; 2 c", "ok ok 1=11,2=20 1=10,2=22 ok cu"),
-        ("otv", level, OTV, "ok ok ok ok 1=11,2=19 ok 1=11,2=19 cu 1=11,2=19 ok"),
-        ("pmp", level, "1 rv30; 2 i3=30; 2 c; 1 rv30; 1 c", "none ok ok none ok"),
-        ("pmp-write", level, "1 u*+10; 2 r*; 2 dv20; 1 c; 2 r*; 2 c", "ok 1=10,2=20 ok ok 1=10 cu"),
-        ("p4", level, P4, "1=10 1=10 ok ok ok cu"),
+        ("g1c", level, "T1 update 1=11; T2 update 2=22; T1 read *; T2 read *; T1 commit; T2 commit", "ok ok 1=11,2=20 1=10,2=22 ok conflict"),
+        ("otv", level, OTV, "ok ok ok ok 1=11,2=19 ok 1=11,2=19 conflict 1=11,2=19 ok"),
+        ("pmp", level, "T1 read value:30; T2 insert 3=30; T2 commit; T1 read value:30; T1 commit", "none ok ok none ok"),
+        ("pmp-write", level, "T1 update *+10; T2 read *; T2 delete value:20; T1 commit; T2 read *; T2 commit", "ok 1=10,2=20 ok ok 1=10 conflict"),
+        ("p4", level, P4, "1=10 1=10 ok ok ok conflict"),
         ("g-single", level, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
             "g-single-write",
             level,
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20; 1 r2; 1 c",
-            "1=10 1=10,2=20 ok ok ok ok none cu",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20; T1 read 2; T1 commit",
+            "1=10 1=10,2=20 ok ok ok ok none conflict",
         ),
         (
             "g-single-write",
             level,
-            "1 r1; 2 r*; 2 u1=12; 1 dv20; 2 u2=18; 1 a; 2 c",
+            "T1 read 1; T2 read *; T2 update 1=12; T1 delete value:20; T2 update 2=18; \
+             T1 abort; T2 commit",
             "1=10 1=10,2=20 ok ok ok ok ok",
         ),
-        ("g2-item", level, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok cu"),
-        ("g2", level, "1 r%3; 2 r%3; 1 i3=30; 2 i4=42; 1 c; 2 c", "none none ok ok ok cu"),
+        ("g2-item", level, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok conflict"),
+        ("g2", level, "T1 read multiple-of:3; T2 read multiple-of:3; T1 insert 3=30; T2 insert 4=42; \
+             T1 commit; T2 commit", "none none ok ok ok conflict"),
     ]);
 }
 
-const PMP_WRITE: &str = "1 u*+10; 2 dv20; 1 c; 2 rv20; 2 c";
+const PMP_WRITE: &str = "T1 update *+10; T2 delete value:20; T1 commit; T2 read value:20; T2 commit";
 
 #[test]
 fn cockroachdb_matches_hermitage() {
@@ -328,34 +358,36 @@ fn cockroachdb_matches_hermitage() {
         CockroachSerializable as Serializable,
     };
     assert_schedules(&[
-        ("g0", Committed, G0, "ok w ok ok 2:ok 1=11,2=21 ok ok 1=12,2=22"),
+        ("g0", Committed, G0, "ok blocked ok ok T2:ok 1=11,2=21 ok ok 1=12,2=22"),
         ("g1a", Committed, G1A, "ok 1=10,2=20 ok 1=10,2=20 ok"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
         ("g1c", Committed, G1C, "ok ok 2=20 1=10 ok ok"),
-        ("otv", Committed, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        ("otv", Committed, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
         ("pmp", Committed, PMP, "none ok ok 3=30 ok"),
         ("pmp", Repeatable, PMP, "none ok ok none ok"),
-        ("pmp-write", Committed, PMP_WRITE, "ok w ok 2:ok none ok"),
-        ("pmp-write", Repeatable, PMP_WRITE, "ok w ok 2:cu aborted undone"),
-        ("p4", Committed, P4, "1=10 1=10 ok w ok 2:ok ok"),
-        ("p4", Repeatable, P4, "1=10 1=10 ok w ok 2:cu undone"),
+        ("pmp-write", Committed, PMP_WRITE, "ok blocked ok T2:ok none ok"),
+        ("pmp-write", Repeatable, PMP_WRITE, "ok blocked ok T2:conflict aborted rolled-back"),
+        ("p4", Committed, P4, "1=10 1=10 ok blocked ok T2:ok ok"),
+        ("p4", Repeatable, P4, "1=10 1=10 ok blocked ok T2:conflict rolled-back"),
         ("g-single", Committed, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=18 ok"),
         ("g-single", Repeatable, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         (
             "g-single-write",
             Repeatable,
-            "1 r1; 2 r*; 2 u1=12; 2 u2=18; 2 c; 1 dv20; 1 a",
-            "1=10 1=10,2=20 ok ok ok cu ok",
+            "T1 read 1; T2 read *; T2 update 1=12; T2 update 2=18; T2 commit; \
+             T1 delete value:20; T1 abort",
+            "1=10 1=10,2=20 ok ok ok conflict ok",
         ),
         ("g2-item", Repeatable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
-        ("g2-item", Serializable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok rw"),
+        ("g2-item", Serializable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok unserializable"),
         ("g2", Repeatable, G2, "none none ok ok ok ok 3=30,4=42"),
-        ("g2", Serializable, G2, "none none ok ok ok rw 3=30"),
+        ("g2", Serializable, G2, "none none ok ok ok unserializable 3=30"),
         (
             "g2-two-edges",
             Serializable,
-            "1 r*; 2 u2+5; 2 c; 3 r*; 3 c; 1 u1=0; 1 c",
-            "1=10,2=20 ok ok 1=10,2=25 ok ok rw",
+            "T1 read *; T2 update 2+5; T2 commit; T3 read *; T3 commit; T1 update 1=0; \
+             T1 commit",
+            "1=10,2=20 ok ok 1=10,2=25 ok ok unserializable",
         ),
     ]);
 }
@@ -366,13 +398,13 @@ fn yugabytedb_matches_hermitage() {
         YugabyteReadCommitted as Committed, YugabyteRepeatableRead as Repeatable,
     };
     assert_schedules(&[
-        ("g0", Committed, G0, "ok w ok ok 2:ok 1=11,2=21 ok ok 1=12,2=22"),
+        ("g0", Committed, G0, "ok blocked ok ok T2:ok 1=11,2=21 ok ok 1=12,2=22"),
         ("g1b", Committed, G1B, "ok 1=10,2=20 ok ok 1=11,2=20 ok"),
-        ("otv", Committed, OTV, "ok ok w ok 2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
+        ("otv", Committed, OTV, "ok ok blocked ok T2:ok 1=11,2=19 ok 1=11,2=19 ok 1=12,2=18 ok"),
         ("pmp", Repeatable, PMP, "none ok ok none ok"),
-        ("pmp-write", Committed, PMP_WRITE, "ok w ok 2:ok none ok"),
-        ("pmp-write", Repeatable, PMP_WRITE, "ok locked ok aborted undone"),
-        ("p4", Repeatable, P4, "1=10 1=10 ok locked ok undone"),
+        ("pmp-write", Committed, PMP_WRITE, "ok blocked ok T2:ok none ok"),
+        ("pmp-write", Repeatable, PMP_WRITE, "ok locked ok aborted rolled-back"),
+        ("p4", Repeatable, P4, "1=10 1=10 ok locked ok rolled-back"),
         ("g-single", Repeatable, G_SINGLE, "1=10 1=10 2=20 ok ok ok 2=20 ok"),
         ("g2-item", Repeatable, G2_ITEM, "1=10,2=20 1=10,2=20 ok ok ok ok"),
     ]);
@@ -384,11 +416,11 @@ fn yugabytedb_matches_hermitage() {
 fn yugabytedb_serializable_fails_on_conflict() {
     let level = IsolationLevel::YugabyteSerializable;
     assert_schedules(&[
-        ("g0", level, "1 u1=11; 2 u1=12; 1 u2=21; 1 c; 2 c", "ok locked ok ok undone"),
-        ("g1a", level, "1 u1=101; 2 r1; 1 a; 2 c", "ok locked ok undone"),
-        ("p4", level, P4, "1=10 1=10 locked ok undone ok"),
-        ("g2-item", level, G2_ITEM, "1=10,2=20 1=10,2=20 locked ok undone ok"),
-        ("g2", level, G2, "none none locked ok undone ok 4=42"),
-        ("exists", level, "1 i1=5; 1 r1; 1 c", "exists aborted undone"),
+        ("g0", level, "T1 update 1=11; T2 update 1=12; T1 update 2=21; T1 commit; T2 commit", "ok locked ok ok rolled-back"),
+        ("g1a", level, "T1 update 1=101; T2 read 1; T1 abort; T2 commit", "ok locked ok rolled-back"),
+        ("p4", level, P4, "1=10 1=10 locked ok rolled-back ok"),
+        ("g2-item", level, G2_ITEM, "1=10,2=20 1=10,2=20 locked ok rolled-back ok"),
+        ("g2", level, G2, "none none locked ok rolled-back ok 4=42"),
+        ("duplicate-key", level, "T1 insert 1=5; T1 read 1; T1 commit", "duplicate-key aborted rolled-back"),
     ]);
 }

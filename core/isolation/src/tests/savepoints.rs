@@ -11,55 +11,63 @@ use shardlab_base::Rng;
 fn savepoints_work_as_in_postgresql() {
     for (name, steps, expected) in [
         (
-            "what came since is taken back",
-            "1 u1=11; 1 s1; 1 u2=21; 1 b1; 1 r*; 1 c; 2 r*",
+            "ROLLBACK TO undoes later writes",
+            "T1 update 1=11; T1 savepoint 1; T1 update 2=21; T1 rollback-to 1; T1 read *; \
+             T1 commit; T2 read *",
             "ok ok ok ok 1=11,2=20 ok 1=11,2=20",
         ),
         (
-            "a failure is taken back up to there",
-            "1 u1=11; 1 s1; 1 u2=21; 1 i1=5; 1 r1; 1 b1; 1 r*; 1 c",
-            "ok ok ok exists aborted ok 1=11,2=20 ok",
+            "ROLLBACK TO recovers from a failed statement",
+            "T1 update 1=11; T1 savepoint 1; T1 update 2=21; T1 insert 1=5; T1 read 1; \
+             T1 rollback-to 1; T1 read *; T1 commit",
+            "ok ok ok duplicate-key aborted ok 1=11,2=20 ok",
         ),
         (
-            "who ends a failed one keeps nothing",
-            "1 u1=11; 1 s1; 1 i1=5; 1 c; 2 r1",
-            "ok ok exists undone 1=10",
+            "COMMIT of a failed transaction rolls back everything",
+            "T1 update 1=11; T1 savepoint 1; T1 insert 1=5; T1 commit; T2 read 1",
+            "ok ok duplicate-key rolled-back 1=10",
         ),
         (
-            "one can go back twice",
-            "1 s1; 1 u1=11; 1 b1; 1 u1=12; 1 b1; 1 r1",
+            "a savepoint survives a rollback to it",
+            "T1 savepoint 1; T1 update 1=11; T1 rollback-to 1; T1 update 1=12; \
+             T1 rollback-to 1; T1 read 1",
             "ok ok ok ok ok 1=10",
         ),
-        ("later ones are gone with it", "1 s1; 1 s2; 1 b1; 1 b2", "ok ok ok nosavepoint"),
+        ("ROLLBACK TO drops later savepoints", "T1 savepoint 1; T1 savepoint 2; T1 rollback-to 1; T1 rollback-to 2", "ok ok ok no-savepoint"),
         (
-            "what is released stays done",
-            "1 s1; 1 u1=11; 1 e1; 1 r1; 1 b1; 1 r1",
-            "ok ok ok 1=11 nosavepoint aborted",
+            "RELEASE keeps the writes",
+            "T1 savepoint 1; T1 update 1=11; T1 release 1; T1 read 1; T1 rollback-to 1; \
+             T1 read 1",
+            "ok ok ok 1=11 no-savepoint aborted",
         ),
         (
-            "the newer one of a name hides the older",
-            "1 s1; 1 u1=11; 1 s1; 1 u2=21; 1 b1; 1 e1; 1 b1; 1 r*",
+            "a savepoint shadows an older one of the same name",
+            "T1 savepoint 1; T1 update 1=11; T1 savepoint 1; T1 update 2=21; T1 rollback-to 1; \
+             T1 release 1; T1 rollback-to 1; T1 read *",
             "ok ok ok ok ok ok ok 1=10,2=20",
         ),
         (
-            "without one nothing helps",
-            "1 i1=5; 1 s1; 1 b1; 1 c",
-            "exists aborted nosavepoint undone",
+            "a failure without a savepoint is unrecoverable",
+            "T1 insert 1=5; T1 savepoint 1; T1 rollback-to 1; T1 commit",
+            "duplicate-key aborted no-savepoint rolled-back",
         ),
         (
-            "rows are free again",
-            "1 s1; 1 u1=11; 2 u1=12; 1 b1; 2 c; 1 r1",
-            "ok ok w ok 2:ok ok 1=12",
+            "ROLLBACK TO releases later row locks",
+            "T1 savepoint 1; T1 update 1=11; T2 update 1=12; T1 rollback-to 1; T2 commit; \
+             T1 read 1",
+            "ok ok blocked ok T2:ok ok 1=12",
         ),
         (
-            "those from before are not",
-            "1 u1=11; 1 s1; 1 u1=12; 2 u1=13; 1 b1; 1 c",
-            "ok ok ok w ok 2:w ok 2:ok",
+            "ROLLBACK TO keeps earlier row locks",
+            "T1 update 1=11; T1 savepoint 1; T1 update 1=12; T2 update 1=13; T1 rollback-to 1; \
+             T1 commit",
+            "ok ok ok blocked ok T2:blocked ok T2:ok",
         ),
         (
-            "a failure lets go, too",
-            "1 s1; 1 u1=11; 2 u1=12; 1 i2=5; 2 c; 1 b1; 1 r1",
-            "ok ok w exists 2:ok ok ok 1=12",
+            "a failed statement releases row locks taken after the savepoint",
+            "T1 savepoint 1; T1 update 1=11; T2 update 1=12; T1 insert 2=5; T2 commit; \
+             T1 rollback-to 1; T1 read 1",
+            "ok ok blocked duplicate-key T2:ok ok ok 1=12",
         ),
     ] {
         assert_eq!(
@@ -76,8 +84,8 @@ enum Op {
     Savepoint(SavepointOp),
 }
 
-fn act(engine: &mut Engine, id: TransactionId, act: Op) -> StatementStatus {
-    match act {
+fn act(engine: &mut Engine, id: TransactionId, op: Op) -> StatementStatus {
+    match op {
         Op::Statement(statement) => engine.execute(id, statement),
         Op::Savepoint(point) => engine.savepoint(id, point),
     }
@@ -157,7 +165,7 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
             }
         }
         while let Some((id, step)) = engine.resume_next() {
-            let at = txns.iter().position(|known| *known == id).expect("one of these");
+            let at = txns.iter().position(|known| *known == id).expect("the resumed transaction should belong to this run");
             match (step, waits[at].take()) {
                 (StatementStatus::Done(answer), Some(op)) => histories[at].push((op, answer)),
                 (StatementStatus::Blocked(_), op) => waits[at] = op,
@@ -165,7 +173,7 @@ fn random_run(level: IsolationLevel, rng: &mut Rng) -> (bool, u32) {
             }
         }
     }
-    assert!(waits.iter().all(Option::is_none), "{level:?}: nobody waits for ever");
+    assert!(waits.iter().all(Option::is_none), "{level:?}: a statement is still blocked");
     let histories: Vec<TxnHistory> =
         committed.into_iter().map(|at| core::mem::take(&mut histories[at])).collect();
     (has_serial_order(&histories, &mut Vec::new(), &engine.rows()), rollbacks)
@@ -190,7 +198,7 @@ fn partial_rollbacks_preserve_serializability() {
         assert_eq!(
             non_serializable == 0,
             serializable,
-            "{level:?}: {non_serializable} without an order"
+            "{level:?}: {non_serializable} runs have no serial order"
         );
         assert!(total_rollbacks > 500, "{level:?}: {total_rollbacks}");
     }

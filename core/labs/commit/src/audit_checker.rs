@@ -20,7 +20,7 @@ pub(super) struct AuditChecker {
     acked_commits: Vec<u64>,
     /// Lower bound on each shard's write count.
     min_writes: Vec<u64>,
-    /// By client: the participants of its transfer, with their `min_writes` when it began.
+    /// By client: the index of each shard in its transfer, and that shard's initial `min_writes`.
     transfers: BTreeMap<u32, Vec<(usize, u64)>>,
     /// By auditor.
     min_writes_at_start: BTreeMap<u32, Vec<u64>>,
@@ -75,7 +75,7 @@ impl AuditChecker {
         let before = (self.fractured.is_some(), self.stale.is_some());
         let (name, sum) = (audit_name(event.txn), audit.sum());
         if sum != total {
-            self.fractured.get_or_insert((seq, format!("{name} found {sum} in place of {total}")));
+            self.fractured.get_or_insert((seq, format!("{name} read a total of {sum} instead of {total}")));
         }
         let is_ahead = |one: &AuditResult, other: &AuditResult| {
             one.subtotals
@@ -86,7 +86,7 @@ impl AuditChecker {
         let last = self.last.replace(audit.clone());
         if last.is_some_and(|last| is_ahead(&last, audit) && is_ahead(audit, &last)) {
             let description =
-                format!("{name} and the one before it saw transfers in different orders");
+                format!("{name} and the previous audit saw transfers in different orders");
             self.fractured.get_or_insert((seq, description));
         }
         let min_writes_at_start =
@@ -98,7 +98,7 @@ impl AuditChecker {
             .any(|(subtotal, floor)| subtotal.write_count < *floor)
         {
             let description =
-                format!("{name} missed a transfer that was committed before it began");
+                format!("{name} missed a transfer that committed before the audit began");
             self.stale.get_or_insert((seq, description));
         }
         for (min_writes, subtotal) in self.min_writes.iter_mut().zip(&audit.subtotals) {

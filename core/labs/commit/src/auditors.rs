@@ -15,6 +15,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 
+/// Minimum and maximum pause between an auditor's audits.
 const AUDIT_INTERVAL_MICROS: (u64, u64) = (5_000, 50_000);
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
@@ -81,7 +82,7 @@ impl Clients {
                     );
                 }
                 (TimestampSource::Oracle, None) => (LATEST, 0),
-                // This clock may lag by `bound` while the writer's leads by `bound`.
+                // This clock may lag by `max_offset` while the writer's leads by `max_offset`.
                 (TimestampSource::Hybrid(bound), _) => {
                     (timestamp_at(ctx.wall), timestamp_at(ctx.wall + bound + bound + Duration(1)))
                 }
@@ -137,10 +138,12 @@ impl Clients {
         let (Some(index), Some(auditor)) = (index, self.active_auditor(query.audit)) else {
             return;
         };
-        if let Some(shard_reads) = auditor.shard_reads.get_mut(index).filter(|it| it.0 == query) {
-            shard_reads.1 = Some(subtotal);
+        if let Some((request, reply)) = auditor.shard_reads.get_mut(index)
+            && *request == query
+        {
+            *reply = Some(subtotal);
         }
-        let subtotals: Option<Vec<Subtotal>> = auditor.shard_reads.iter().map(|it| it.1).collect();
+        let subtotals: Option<Vec<Subtotal>> = auditor.shard_reads.iter().map(|(_, reply)| *reply).collect();
         let (Some(subtotals), Some(started_at)) = (subtotals, auditor.started_at) else { return };
         match subtotals.iter().map(|subtotal| subtotal.uncertain_ts).max() {
             None => {}

@@ -20,43 +20,44 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::PrepareUnlogged,
         "prepare-unlogged",
-        "a shard votes yes without a record on its disk, so it forgets that by a crash",
+        "a shard votes yes without logging the prepare, so a crash loses it",
     ),
     (
         Bug::CommitUnlogged,
         "commit-unlogged",
-        "the coordinator tells everybody of a commit before that is on its disk",
+        "the coordinator announces a commit before the commit record is durable",
     ),
     (
         Bug::ForgetCommit,
         "forget-commit",
-        "the coordinator forgets a commit before all shards have confirmed it, so who asks hears of an abort",
+        "the coordinator forgets a commit before all shards acknowledge it, so an in-doubt shard \
+         is told to abort",
     ),
     (
         Bug::UnlockAtPrepare,
         "unlock-at-prepare",
-        "a shard lets its locks go when it votes, not when it hears the decision",
+        "a shard releases its locks when it votes instead of when it receives the decision",
     ),
     (
         Bug::Amnesia,
-        "forget-all",
-        "a coordinator that starts again does not read its log of transfers",
+        "skip-coordinator-recovery",
+        "a restarted coordinator does not recover unfinished transfers from its log",
     ),
     (
         Bug::PrimaryLast,
         "primary-last",
-        "the other shards are told of a commit before the primary, which decides, has it",
+        "the secondaries commit before the primary, whose record is the commit point",
     ),
-    (Bug::UndoTwice, "undo-twice", "a shard undoes a step of a saga as often as it is asked to"),
+    (Bug::UndoTwice, "compensate-twice", "saga compensation is not idempotent, so a duplicate request undoes a step twice"),
     (
         Bug::WallStamps,
-        "wall-stamps",
-        "a commit takes its timestamp from a wall clock alone, which can jump back",
+        "wall-clock-timestamps",
+        "commit timestamps come from the wall clock alone, which can jump backward",
     ),
     (
         Bug::NoCommitWait,
         "no-commit-wait",
-        "a commit is told before its timestamp has surely passed",
+        "a commit is announced before its timestamp is guaranteed to be in the past",
     ),
-    (Bug::MoveLocked, "move-locked", "an account moves to another shard although it is locked"),
+    (Bug::MoveLocked, "move-locked", "an account migrates to another shard while it is locked"),
 ];

@@ -181,7 +181,8 @@ impl Setup for Spec {
                     && !matches!(**legs, [from, _] if from.account == SHARED_ACCOUNT) =>
             {
                 return Some(String::from(
-                    "Without coordination only account 1 pays, to one other.",
+                    "`escrow` and `counters` only support payments from account 1 to one other \
+                     account",
                 ));
             }
             BankCommand::Pay(legs) => legs.iter().map(|leg| leg.account + 1).max()?,
@@ -189,14 +190,14 @@ impl Setup for Spec {
                 return Some(String::from(MIGRATION_UNSUPPORTED));
             }
             BankCommand::Relocate(_, to) if u32::from(*to) >= self.shards => {
-                return Some(format!("The shards are n1 to n{}.", self.shards));
+                return Some(format!("expected a shard from n1 to n{}", self.shards));
             }
             BankCommand::Relocate(account, _) => account + 1,
             BankCommand::Resolve(_) | BankCommand::Audit => return None,
         };
         let account_count = pluralize(self.accounts as usize, "account");
         (last > self.accounts)
-            .then(|| format!("There is no account {last}: {account_count} in all."))
+            .then(|| format!("account {last} does not exist; the bank has {account_count}"))
     }
 
     fn record_fault(
@@ -225,12 +226,12 @@ impl Setup for Spec {
     fn chapters() -> Vec<ReferenceSection> {
         let entries: Vec<KeywordDoc> = PROTOCOLS.iter().map(|(_, entry)| *entry).collect();
         let mut options = keywords::OPTIONS.to_vec();
-        options.retain(|option| entries.iter().all(|it| it.0 != option.0));
+        options.retain(|(option, _)| entries.iter().all(|(protocol, _)| protocol != option));
         Vec::from([
-            ReferenceSection::new("How money is moved across shards", &entries, |(keyword, _)| {
+            ReferenceSection::new("Commit protocols", &entries, |(keyword, _)| {
                 format!("transfers a: 3 shards, 12 accounts, 4 clients, {keyword}")
             }),
-            ReferenceSection::new("Options of transfers", &options, |entry| {
+            ReferenceSection::new("Transfer options", &options, |entry| {
                 format!("transfers {}", ReferenceSection::example(entry))
             }),
         ])
@@ -242,10 +243,10 @@ impl Setup for Spec {
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> EntryNode {
-        let (nodes, timeout) = (self.shards, builder.cluster().common.timeout);
+        let (timeout, deadline) = builder.cluster().common.timeout;
         let bugs = builder.bugs().collect::<Vec<Bug>>();
         let shards: Vec<NodeId> =
-            (1..=nodes).map(|at| builder.register_node(&format!("n{at}"), Role::Storage)).collect();
+            (1..=self.shards).map(|number| builder.register_node(&format!("n{number}"), Role::Storage)).collect();
         let mut others = Vec::new();
         let mut register_if = |is_needed: bool, name: &str, builder: &mut Builder<'_, Process>| {
             is_needed.then(|| {
@@ -270,7 +271,7 @@ impl Setup for Spec {
             clients,
             stock,
             total: i64::from(self.accounts - 1) * self.balance + stock,
-            timeout: timeout.0,
+            timeout,
             bugs: bugs.into(),
         });
         self.install(&first_replicas, &settings, builder);
@@ -284,7 +285,7 @@ impl Setup for Spec {
             debit_shared_account: self.stock.is_some() || self.protocol.has_shares(),
             accounts: self.accounts,
             shards_per_txn: self.shards_per_txn,
-            deadline: timeout.1,
+            deadline,
             until: self.until,
         };
         builder.install(clients, ProcessConfig::Clients(Rc::new(config)));

@@ -45,7 +45,7 @@ impl BankNode {
         if sequenced.sequence <= self.state.max_timestamp {
             self.request_missing_reads(txn, ctx);
         } else if let Some(&(_, predecessor)) =
-            sequenced.predecessors.iter().find(|it| it.0 == ctx.id)
+            sequenced.predecessors.iter().find(|(shard, _)| *shard == ctx.id)
         {
             self.reorder_buffer.insert(predecessor, sequenced);
         }
@@ -129,8 +129,7 @@ impl BankNode {
         let (txn, this_node) = (sequenced.transfer.txn, ctx.id);
         if !self.state.prepared.contains_key(&txn) {
             let participants = self.split_by_shard(&sequenced.transfer, None, 0);
-            let (_, branch, _) =
-                participants.into_iter().find(|participant| participant.0 == this_node)?;
+            let branch = participants.into_iter().find(|participant| participant.shard == this_node)?.branch;
             let has_funds = match self.rejection_reason(&branch) {
                 Some(TransferOutcome::Conflict) => return None,
                 reason => reason.is_none(),

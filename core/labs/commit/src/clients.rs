@@ -44,6 +44,8 @@ const START_JITTER_MICROS: u64 = 2_000;
 const AMOUNT_LIMIT: u64 = 10;
 const BASE_BACKOFF_MICROS: u64 = 2_000;
 const MAX_BACKOFF_DOUBLINGS: u32 = 5;
+/// Attempts are assumed to take at least this long on average.
+const MICROS_PER_ATTEMPT: u64 = 256;
 
 #[derive(Clone, Debug, Default)]
 struct Client {
@@ -69,7 +71,7 @@ pub struct Clients {
     /// Shard index of each account known to have migrated.
     location_cache: BTreeMap<u32, u8>,
     pub(super) first_attempt: u32,
-    /// Last known incarnation of each coordinator; zero if absent.
+    /// Last known incarnation (restart epoch) of each coordinator; zero if absent.
     pub(super) incarnations: BTreeMap<NodeId, Time>,
 }
 
@@ -78,7 +80,7 @@ type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
 impl Clients {
     pub(super) fn boot(config: &Rc<ClientsConfig>, ctx: Ctx<'_, '_>) -> Self {
         // Derived from the clock so that attempt numbers keep increasing across restarts.
-        let first_attempt = (ctx.now.0 >> 8) as u32;
+        let first_attempt = (ctx.now.0 / MICROS_PER_ATTEMPT) as u32;
         let start = Client { attempt: first_attempt, ..Client::default() };
         let mut by_id = BTreeMap::new();
         for client in (0..config.clients).chain(
@@ -245,7 +247,7 @@ impl Clients {
     }
 
     /// Completes an attempt and schedules a retry or the next transfer.
-    fn finish(&mut self, client_id: u32, finish: TransferOutcome, ctx: Ctx<'_, '_>) {
+    fn finish(&mut self, client_id: u32, outcome: TransferOutcome, ctx: Ctx<'_, '_>) {
         let Some(client) = self.by_id.get_mut(&client_id) else { return };
         ctx.cancel_timer(Timer::ClientTimeout(client_id));
         client.is_waiting = false;
@@ -253,16 +255,16 @@ impl Clients {
             AttemptId { client: client_id, attempt: client.attempt },
             ctx.now.since(client.started_at),
         );
-        ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(finish, latency)));
+        ctx.trace(BankEvent::without_cost(txn, BankEventKind::Completed(outcome, latency)));
         if let (TransferOutcome::Committed, true, Some(to)) =
-            (finish, client.is_manual, migration::migration_target(&client.legs))
+            (outcome, client.is_manual, migration::migration_target(&client.legs))
         {
             // Only scripted migrations update the cache; background ones are discovered through
             // redirects.
             self.location_cache.insert(client.legs[0].account, to);
         }
         let is_retryable = !matches!(
-            finish,
+            outcome,
             TransferOutcome::Committed
                 | TransferOutcome::InsufficientFunds
                 | TransferOutcome::Unknown
@@ -272,7 +274,7 @@ impl Clients {
         // cycles.
         let within_hop_limit = client.retries as usize <= 2 * self.config.settings.shards.len();
         let follows_redirect =
-            finish == TransferOutcome::AccountMoved && client.is_manual && within_hop_limit;
+            outcome == TransferOutcome::AccountMoved && client.is_manual && within_hop_limit;
         if is_retryable && ctx.now < self.config.until || follows_redirect {
             let bound = BASE_BACKOFF_MICROS << client.retries.min(MAX_BACKOFF_DOUBLINGS);
             client.retries += 1;

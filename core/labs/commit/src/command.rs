@@ -10,9 +10,9 @@ use shardlab_base::text::reader::{ParseResult, Reader};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BankCommand {
     Pay(Rc<[Leg]>),
-    /// An account and its destination shard index.
+    /// Migrates an account to another shard.
     Relocate(u32, u8),
-    /// Heuristically commits (true) or aborts a shard's prepared transfers.
+    /// Heuristically commits or aborts a shard's prepared transfers.
     Resolve(bool),
     Audit,
 }
@@ -20,7 +20,7 @@ pub enum BankCommand {
 const MAX_AMOUNT: u64 = 1_000_000;
 
 fn parse_account(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
-    Ok(reader.count("the number of an account, from 1", 1, super::spec::MAX_ACCOUNTS)? as u32 - 1)
+    Ok(reader.count("an account number", 1, super::spec::MAX_ACCOUNTS)? as u32 - 1)
 }
 
 fn parse_accounts(reader: &mut Reader<'_, '_>, terminator: &str) -> ParseResult<Vec<u32>> {
@@ -33,19 +33,19 @@ fn parse_accounts(reader: &mut Reader<'_, '_>, terminator: &str) -> ParseResult<
 
 /// Parses `30 from 1 to 2 3`. The amount is split evenly among the accounts on each side.
 fn parse_pay(reader: &mut Reader<'_, '_>) -> ParseResult<Rc<[Leg]>> {
-    let amount = reader.count("how much is paid", 1, MAX_AMOUNT)? as i64;
+    let amount = reader.count("an amount", 1, MAX_AMOUNT)? as i64;
     if !reader.accept("from") {
-        return reader.fail(String::from("From where? Such as: pay 30 from 1 to 2"));
+        return reader.expected_next("`from`");
     }
     let from = parse_accounts(reader, "to")?;
     if !reader.accept("to") {
-        return reader.fail(String::from("To whom? Such as: pay 30 from 1 to 2"));
+        return reader.expected_next("`to`");
     }
     let to = parse_accounts(reader, "")?;
     let mut all: Vec<u32> = from.iter().chain(&to).copied().collect();
     all.sort();
     if all.windows(2).any(|pair| pair[0] == pair[1]) {
-        return reader.fail(String::from("Each account is named once."));
+        return reader.fail(String::from("an account may appear only once in a transfer"));
     }
     let mut legs = Vec::new();
     for (sign, accounts) in [(-1, from), (1, to)] {
@@ -64,7 +64,7 @@ fn parse_relocate(reader: &mut Reader<'_, '_>) -> ParseResult<BankCommand> {
     let shard =
         reader.accept("to").then(|| reader.peek_text().strip_prefix('n')?.parse::<u32>().ok());
     let Some(index) = shard.flatten().and_then(|number| number.checked_sub(1)) else {
-        return reader.fail(String::from("To which shard? Such as: relocate 1 to n3"));
+        return reader.expected_next("a destination shard such as `to n3`");
     };
     reader.next_token();
     Ok(BankCommand::Relocate(account, u8::try_from(index).unwrap_or(u8::MAX)))
@@ -84,8 +84,8 @@ pub fn parse(
     if keyword == "audit" {
         return Ok((Vec::new(), BankCommand::Audit));
     }
-    let shard = reader.word("the shard whose doubts are ended, such as n2")?;
-    let commit = match reader.word("how its transfers end: commit or abort")? {
+    let shard = reader.word("a shard name")?;
+    let commit = match reader.word("`commit` or `abort`")? {
         "commit" => true,
         "abort" => false,
         other => return reader.fail_not_one_of(other, &["commit", "abort"]),

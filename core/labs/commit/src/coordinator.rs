@@ -5,8 +5,14 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// A shard, its branch, and whether it has voted yes (under Calvin, acknowledged).
-pub type Participant = (NodeId, Rc<TxnBranch>, bool);
+/// A shard that takes part in a transfer.
+#[derive(Clone, Debug)]
+pub struct Participant {
+    pub shard: NodeId,
+    pub branch: Rc<TxnBranch>,
+    /// Whether the shard has voted yes or, under Calvin, acknowledged the transfer.
+    pub has_confirmed: bool,
+}
 
 #[derive(Clone, Debug)]
 pub struct ActiveTransfer {
@@ -32,9 +38,8 @@ pub enum CoordinatorPhase {
     CommittingPrimary,
     /// Reached only with `Bug::PrimaryLast`.
     CommittingSecondaries,
-    /// Running the saga step at this index. The flag is set after recovery, when later steps may
-    /// already have run.
+    /// Running a saga step. If the saga was recovered, later steps may already have run.
     Executing(usize, bool),
-    /// Undoing the saga step at this index, with the abort reason.
+    /// Undoing a saga step.
     Compensating(usize, TransferOutcome),
 }

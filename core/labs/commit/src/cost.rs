@@ -34,7 +34,7 @@ pub struct TransferCost {
     pub latencies: [Duration; 2],
 }
 
-/// Expected messages and forced writes for `n` participants, `payers` of them debited (`None` if
+/// Expected messages and forced writes for `n` participants, including `debited_shards` (`None` if
 /// that varies). An oracle timestamp costs two messages; a coordinator on a shard saves the
 /// messages to that shard.
 fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, u32); 2]> {
@@ -52,8 +52,8 @@ fn formulas(spec: &Spec, n: u32, payers: Option<u32>) -> Option<[(&'static str, 
         (Protocol::Percolator, true, false) => [("3n + 5", 3 * n + 5), one_write_each],
         (Protocol::Saga, _, true) => [("2n − 2", 2 * n - 2), one_write_each],
         (Protocol::Saga, _, false) => [("2n", 2 * n), one_write_each],
-        // A request and an acknowledgment per shard. Each payer also sends its read result to the
-        // other shards and the sequencer.
+        // A request and an acknowledgment per shard. Each debited shard also sends its read result
+        // to the other shards and the sequencer.
         (Protocol::Calvin, ..) => match payers? {
             1 => [("3n", 3 * n), ("1", 1)],
             payers if payers + 1 == n => [("n² + n", n * n + n), ("1", 1)],

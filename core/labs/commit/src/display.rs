@@ -13,7 +13,7 @@ use shardlab_raft as raft;
 
 #[must_use]
 pub fn txn_name(txn: AttemptId) -> String {
-    let keyword = if txn.is_migration() { "relocation" } else { "transfer" };
+    let keyword = if txn.is_migration() { "migration" } else { "transfer" };
     format!("{keyword} {}.{}", txn.client % AttemptId::FIRST_MIGRATION_CLIENT + 1, txn.attempt)
 }
 
@@ -47,87 +47,93 @@ pub fn legs(legs: &[Leg]) -> String {
 pub fn outcome(outcome: TransferOutcome) -> &'static str {
     match outcome {
         TransferOutcome::Committed => "committed",
-        TransferOutcome::Conflict => "aborted, as an account was locked or had changed",
-        TransferOutcome::InsufficientFunds => "aborted, as there is not enough money",
-        TransferOutcome::Expired => "aborted, as a shard was silent for too long",
-        TransferOutcome::Unknown => "no answer",
-        TransferOutcome::CoordinatorRestarted => "aborted, as the coordinator has fallen since",
-        TransferOutcome::ClockAhead => "aborted, as its timestamp is too far ahead to wait for",
-        TransferOutcome::AccountMissing => "aborted, as a shard knows nothing of an account",
-        TransferOutcome::AccountMoved => "aborted, as an account has gone to another shard",
+        TransferOutcome::Conflict => "aborted (lock or write conflict)",
+        TransferOutcome::InsufficientFunds => "aborted (insufficient funds)",
+        TransferOutcome::Expired => "aborted (participant timeout)",
+        TransferOutcome::Unknown => "outcome unknown",
+        TransferOutcome::CoordinatorRestarted => "aborted (coordinator restarted)",
+        TransferOutcome::ClockAhead => "aborted (commit wait exceeds the timeout)",
+        TransferOutcome::AccountMissing => "aborted (account not found)",
+        TransferOutcome::AccountMoved => "aborted (account migrated)",
     }
 }
 
-fn vote(outcome: TransferOutcome) -> &'static str {
+pub(super) fn vote(outcome: TransferOutcome) -> &'static str {
     match outcome {
         TransferOutcome::Committed => "yes",
-        TransferOutcome::Conflict => "no, an account is locked or has changed",
-        TransferOutcome::InsufficientFunds => "no, there is not enough money",
-        TransferOutcome::AccountMissing => "no, I know nothing of an account",
-        TransferOutcome::AccountMoved => "no, an account has gone to another shard",
+        TransferOutcome::Conflict => "no (lock or write conflict)",
+        TransferOutcome::InsufficientFunds => "no (insufficient funds)",
+        TransferOutcome::AccountMissing => "no (account not found)",
+        TransferOutcome::AccountMoved => "no (account migrated)",
         TransferOutcome::Expired
         | TransferOutcome::Unknown
         | TransferOutcome::CoordinatorRestarted
-        | TransferOutcome::ClockAhead => "no, that comes too late",
+        | TransferOutcome::ClockAhead => "no (attempt expired)",
     }
 }
 
 fn prepare_request(branch_legs: &[Leg]) -> String {
     match *branch_legs {
         [Leg { account, location: AccountLocation::Incoming(_), delta }] => {
-            format!("can you take account {}, with {delta}?", account + 1)
+            format!("prepare to receive account {} with balance {delta}", account + 1)
         }
-        [leg] if leg.destination().is_some() => format!("can you give {}?", legs(branch_legs)),
+        [leg] if leg.destination().is_some() => format!("prepare to migrate {}", legs(branch_legs)),
         [Leg { account, location: AccountLocation::Outgoing(..), .. }] => {
-            format!("do you have account {}?", account + 1)
+            format!("verify the location of account {}", account + 1)
         }
-        _ => format!("can you do {}?", legs(branch_legs)),
+        _ => format!("prepare {}", legs(branch_legs)),
     }
 }
 
 #[must_use]
 pub fn message(message: &Message, _: &NodeTable) -> String {
     let (txn, text) = match message {
-        Message::Transfer(transfer, _) => (transfer.txn, format!("move {}", legs(&transfer.legs))),
+        Message::Transfer(transfer, _) => (transfer.txn, format!("pay {}", legs(&transfer.legs))),
         Message::Response(txn, result, _) => (*txn, String::from(outcome(*result))),
         Message::Prepare(branch) => (branch.txn, prepare_request(&branch.legs)),
-        Message::Vote(txn, result) => (*txn, String::from(vote(*result))),
+        Message::Vote(txn, result) => (*txn, format!("vote {}", vote(*result))),
         Message::Decision(txn, true, _) => (*txn, String::from("commit")),
         Message::Decision(txn, false, _) => (*txn, String::from("abort")),
-        Message::Ack(txn, true) => (*txn, String::from("done")),
-        Message::Ack(txn, false) => (*txn, String::from("too late, it was aborted")),
-        Message::QueryOutcome(txn) => (*txn, String::from("how did it end?")),
-        Message::GetTimestamp(txn, _) => (*txn, String::from("a timestamp, please")),
+        Message::Ack(txn, true) => (*txn, String::from("commit acknowledged")),
+        Message::Ack(txn, false) => (*txn, String::from("already aborted")),
+        Message::QueryOutcome(txn) => (*txn, String::from("query outcome")),
+        Message::GetTimestamp(txn, _) => (*txn, String::from("request timestamp")),
         Message::Timestamp(txn, timestamp, _) => (*txn, format!("timestamp {timestamp}")),
-        Message::ExecuteStep(branch) => (branch.txn, format!("do {}", legs(&branch.legs))),
-        Message::Compensate(branch) => (branch.txn, format!("undo {}", legs(&branch.legs))),
-        Message::StepResult((txn, _), result) => (*txn, String::from(vote(*result))),
-        Message::QueryVote(txn) => (*txn, String::from("have you promised your part?")),
-        Message::Compensated((txn, _)) => (*txn, String::from("undone")),
+        Message::ExecuteStep(branch) => (branch.txn, format!("execute {}", legs(&branch.legs))),
+        Message::Compensate(branch) => (branch.txn, format!("compensate {}", legs(&branch.legs))),
+        Message::StepResult((txn, _), result) => (*txn, format!("step {}", outcome(*result))),
+        Message::QueryVote(txn) => (*txn, String::from("query vote")),
+        Message::Compensated((txn, _)) => (*txn, String::from("step compensated")),
         Message::VoteAt(txn, result, timestamp) => {
-            (*txn, format!("{}; timestamp {timestamp}", vote(*result)))
+            (*txn, format!("vote {}, timestamp {timestamp}", vote(*result)))
         }
-        Message::MigrationVote(txn, balance, _) => (*txn, format!("yes; it has {balance}")),
+        Message::MigrationVote(txn, balance, _) => (*txn, format!("vote yes, balance {balance}")),
         Message::Redirect(txn, account, to) => {
-            (*txn, format!("account {} has gone to n{}", account + 1, u32::from(*to) + 1))
+            (*txn, format!("account {} migrated to n{}", account + 1, u32::from(*to) + 1))
         }
-        Message::Read(it) if it.read_ts == LATEST => (it.audit, String::from("what do you have?")),
-        Message::Read(it) => (it.audit, format!("what did you have at timestamp {}?", it.read_ts)),
-        Message::Sum(it) if it.1.uncertain_ts == 0 => (it.0.audit, it.1.sum.to_string()),
-        Message::Sum(it) => (it.0.audit, format!("a commit at {} is uncertain", it.1.uncertain_ts)),
-        Message::SnapshotTooOld(audit) => (*audit, String::from("that is too long ago")),
-        Message::ReadPositions(audit, _) => (*audit, String::from("its place in the order")),
+        Message::Read(read) if read.read_ts == LATEST => (read.audit, String::from("read latest balances")),
+        Message::Read(read) => (read.audit, format!("read balances at timestamp {}", read.read_ts)),
+        Message::Sum(response) => {
+            let (read, subtotal) = **response;
+            match subtotal.uncertain_ts {
+                0 => (read.audit, format!("subtotal {}", subtotal.sum)),
+                timestamp => (read.audit, format!("uncertain commit at timestamp {timestamp}")),
+            }
+        }
+        Message::SnapshotTooOld(audit) => (*audit, String::from("snapshot too old")),
+        Message::ReadPositions(audit, _) => (*audit, String::from("sequence numbers to read at")),
         Message::Execute(it) => {
-            (it.transfer.txn, format!("number {} is {}", it.sequence, legs(&it.transfer.legs)))
+            (it.transfer.txn, format!("sequence number {}, {}", it.sequence, legs(&it.transfer.legs)))
         }
-        Message::ReadResult(txn, true) => (*txn, String::from("there is enough money")),
-        Message::ReadResult(txn, false) => (*txn, String::from("there is not enough money")),
-        Message::QueryReadResult(txn) => (*txn, String::from("is there enough money?")),
-        Message::Counters(it) => {
-            return format!("I have paid out {}, and granted you {}", it.0.withdrawn, it.1.granted);
+        Message::ReadResult(txn, true) => (*txn, String::from("sufficient funds")),
+        Message::ReadResult(txn, false) => (*txn, String::from("insufficient funds")),
+        Message::QueryReadResult(txn) => (*txn, String::from("query read result")),
+        Message::Counters(counters) => {
+            let (summary, peer) = **counters;
+            return format!("counters: {} withdrawn, {} granted to the recipient", summary.withdrawn, peer.granted);
         }
         Message::Raft(message) => return raft::display::message(message),
-        Message::NewLeader(_) => return String::from("I lead my group now"),
+        Message::NewLeader(_) => return String::from("new group leader"),
     };
     let name = match message {
         Message::GetTimestamp(_, TimestampPurpose::Read)
@@ -144,15 +150,15 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::NextTransfer(AttemptId::FIRST_MIGRATION_CLIENT..) => "a client begins a relocation",
-        Timer::NextTransfer(_) => "a client begins a transfer",
-        Timer::Retry(_) => "a client tries again",
-        Timer::ClientTimeout(_) => "a client waits no longer",
-        Timer::CoordinatorTimeout(_) => "the coordinator waits no longer",
-        Timer::InDoubt(_) => "a shard has heard no decision",
-        Timer::Audit(_) => "an auditor waits no longer",
-        Timer::WakeWaiters => "a lock was let go",
-        Timer::Gossip => "a shard tells the others its counters",
+        Timer::NextTransfer(AttemptId::FIRST_MIGRATION_CLIENT..) => "start next migration",
+        Timer::NextTransfer(_) => "start next transfer",
+        Timer::Retry(_) => "retry backoff",
+        Timer::ClientTimeout(_) => "client timeout",
+        Timer::CoordinatorTimeout(_) => "coordinator timeout",
+        Timer::InDoubt(_) => "in-doubt timeout",
+        Timer::Audit(_) => "audit start or timeout",
+        Timer::WakeWaiters => "wake lock waiters",
+        Timer::Gossip => "gossip counters",
         Timer::Raft(timer) => raft::display::timer(timer),
     }
 }
@@ -160,10 +166,10 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::Transfer(all) => format!("move {}", legs(all)),
-        Request::Audit => String::from("add up all accounts"),
-        Request::Resolve(true) => String::from("commit all that is in doubt"),
-        Request::Resolve(false) => String::from("abort all that is in doubt"),
+        Request::Transfer(transfer_legs) => format!("pay {}", legs(transfer_legs)),
+        Request::Audit => String::from("audit all accounts"),
+        Request::Resolve(true) => String::from("commit all in-doubt transfers"),
+        Request::Resolve(false) => String::from("abort all in-doubt transfers"),
     }
 }
 
@@ -172,13 +178,13 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
     let name = if event.is_transfer_event() { txn_name(event.txn) } else { audit_name(event.txn) };
     let (lane, kind, text) = match &event.kind {
         BankEventKind::Requested(transfer) => {
-            (TimelineLane::Network, "wanted", format!("wants {name}: {}", legs(&transfer.legs)))
+            (TimelineLane::Network, "transfer-requested", format!("requests {name}: {}", legs(&transfer.legs)))
         }
         BankEventKind::Prepared => {
-            (TimelineLane::Network, "prepared", format!("promises its part of {name}"))
+            (TimelineLane::Network, "prepared", format!("prepares {name}"))
         }
         BankEventKind::Rejected(result) => {
-            (TimelineLane::Network, "refused", format!("{name}: {}", vote(*result)))
+            (TimelineLane::Network, "rejected", format!("{name}: votes {}", vote(*result)))
         }
         BankEventKind::InDoubt => (
             TimelineLane::Protocol,
@@ -189,46 +195,46 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
             (TimelineLane::Network, "decided", format!("{name} is committed"))
         }
         BankEventKind::Decided(false) => {
-            (TimelineLane::Network, "gave-up", format!("{name} is aborted"))
+            (TimelineLane::Network, "abort-decided", format!("{name} is aborted"))
         }
         BankEventKind::Applied(delta, _) => {
-            (TimelineLane::Network, "applied", format!("has done its part of {name}: {delta:+}"))
+            (TimelineLane::Network, "applied", format!("applies {name}: {delta:+}"))
         }
         BankEventKind::Aborted => {
-            (TimelineLane::Network, "dropped", format!("gives up its part of {name}"))
+            (TimelineLane::Network, "rolled-back", format!("rolls back {name}"))
         }
         BankEventKind::Compensated(delta, _) => {
-            (TimelineLane::Protocol, "undone", format!("undoes its part of {name}: {delta:+}"))
+            (TimelineLane::Protocol, "compensated", format!("compensates {name}: {delta:+}"))
         }
         BankEventKind::HeuristicDecision(commit) => {
             let result = if *commit { "commits" } else { "aborts" };
-            (TimelineLane::Protocol, "by-hand", format!("an operator {result} {name} here"))
+            (TimelineLane::Protocol, "heuristic-decision", format!("an operator heuristically {result} {name}"))
         }
         BankEventKind::NothingToResolve => (
             TimelineLane::Protocol,
-            "no-doubt",
-            String::from("has nothing to resolve: no transfer holds a lock here"),
+            "nothing-to-resolve",
+            String::from("has nothing to resolve: no transfer is prepared"),
         ),
         BankEventKind::Completed(result, latency) => (
             TimelineLane::Operation,
-            "heard",
+            "completed",
             format!("{name}, after {latency}: {}", outcome(*result)),
         ),
         BankEventKind::AuditStarted => {
-            (TimelineLane::Network, "auditing", format!("begins {name}"))
+            (TimelineLane::Network, "audit-started", format!("begins {name}"))
         }
         BankEventKind::AuditRestarted => (
             TimelineLane::Network,
-            "uncertain",
-            format!("{name} meets an uncertain commit and reads again"),
+            "audit-restarted",
+            format!("{name} restarts after finding a commit in its uncertainty interval"),
         ),
         BankEventKind::AuditCompleted(it) => (
             TimelineLane::Operation,
             "audited",
-            format!("{name}, after {}: {} in all", it.latency, it.sum()),
+            format!("{name}, after {}: total {}", it.latency, it.sum()),
         ),
         BankEventKind::AuditFailed => {
-            (TimelineLane::Operation, "unaudited", format!("{name} has failed"))
+            (TimelineLane::Operation, "audit-failed", format!("{name} failed"))
         }
         BankEventKind::LockWait(holder) => (
             TimelineLane::Network,
@@ -236,19 +242,19 @@ pub fn event(event: &BankEvent, nodes: &NodeTable) -> EventDescription {
             format!("{name} waits for {}", self::txn_name(*holder)),
         ),
         BankEventKind::Sequenced(number) => {
-            (TimelineLane::Network, "sequenced", format!("{name} is number {number}"))
+            (TimelineLane::Network, "sequenced", format!("{name} gets sequence number {number}"))
         }
         BankEventKind::ShareChanged(it) => {
             let text = format!(
-                "has a share of {}, and knows of {} paid out",
+                "holds a share of {}; known withdrawals total {}",
                 it.share,
                 it.withdrawn + it.peers_withdrawn
             );
-            (TimelineLane::Network, "tallied", text)
+            (TimelineLane::Network, "share-changed", text)
         }
         BankEventKind::BecameLeader(it) => {
             let text = format!("leads the group of {} in term {}", nodes.name(it.group), it.term);
-            (TimelineLane::Protocol, "took-over", text)
+            (TimelineLane::Protocol, "leader-elected", text)
         }
     };
     EventDescription::new(lane, kind, text)
@@ -262,7 +268,7 @@ pub fn trigger(event: &BankEvent, node: NodeId) -> Option<(&'static str, NodeId)
         BankEventKind::InDoubt => "in-doubt",
         BankEventKind::Decided(true) => "decided",
         BankEventKind::Applied(..) => "applied",
-        BankEventKind::Compensated(..) => "undone",
+        BankEventKind::Compensated(..) => "compensated",
         BankEventKind::AuditCompleted(_) => "audited",
         _ => return None,
     };

@@ -17,7 +17,7 @@ use shardlab_base::{Duration, NodeId, NodeTable};
 use shardlab_runtime::lab::LabView;
 
 fn describe_accounts(state: &DurableState) -> String {
-    format!("{} with {}", pluralize(state.accounts.len(), "account"), state.sum)
+    format!("{}, total balance {}", pluralize(state.accounts.len(), "account"), state.sum)
 }
 
 /// Label-value pairs for the node inspector.
@@ -27,25 +27,25 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let mut row = |label: &str, value: String| rows.push((String::from(label), value));
     let node = match process {
         Process::Clients(clients) => {
-            row("Wait", pluralize(clients.waiting(), "client"));
+            row("Awaiting response", pluralize(clients.waiting(), "client"));
             clients.local_coordinator.as_ref()
         }
         Process::Node(node) => Some(&**node),
         Process::Member(member) => {
             let log = member.replica.node();
             row("Role", format!("{} in term {}", log.role().name(), log.term().0));
-            row("Has applied", pluralize(member.replica.state().next_lsn, "record"));
-            member.leader.as_ref().map(|leader| &leader.1)
+            row("Applied", pluralize(member.replica.state().next_lsn, "record"));
+            member.leader.as_ref().map(|(_, node)| node)
         }
     };
     if let Some(node) = node {
         let state = node.state();
         if !state.accounts.is_empty() {
-            row("Holds", describe_accounts(state));
-            row("Has promised", pluralize(state.prepared.len(), "part"));
+            row("Data", describe_accounts(state));
+            row("Prepared", pluralize(state.prepared.len(), "transfer"));
         }
-        row("Coordinates", pluralize(node.active().count(), "transfer"));
-        row("Waits for", pluralize(state.unacked_commits.len(), "confirmation"));
+        row("Coordinating", pluralize(node.active().count(), "transfer"));
+        row("Unacknowledged", pluralize(state.unacked_commits.len(), "commit"));
     }
     rows
 }
@@ -56,12 +56,12 @@ pub fn describe_disk(config: &ProcessConfig, BankDisk { state, log }: &BankDisk)
     match config {
         ProcessConfig::Clients(_) => None,
         ProcessConfig::Member(..) => {
-            log.as_ref().map(|it| format!("a log up to entry {}", it.log.last().index.0))
+            log.as_ref().map(|it| format!("Raft log up to index {}", it.log.last().index.0))
         }
         ProcessConfig::Node(_) => Some(format!(
             "{}, {}",
             describe_accounts(state),
-            pluralize(state.prepared.len(), "promise")
+            pluralize(state.prepared.len(), "prepared transfer")
         )),
     }
 }

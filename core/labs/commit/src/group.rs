@@ -1,10 +1,10 @@
 //! Runs a shard, coordinator or oracle as a Raft group. The leader hosts the `BankNode`, with the
 //! Raft log as its WAL.
 //!
-//! Effects that follow a record are deferred until it commits. A fence becomes an empty entry, so a
-//! deposed leader cannot answer from stale state, for example with a presumed abort. To the commit
-//! protocols, failover looks like a restart with the term as incarnation, so all of them run
-//! unchanged.
+//! Effects that follow a record are deferred until it commits. A fence (a wait for earlier writes)
+//! becomes an empty entry, so a deposed leader cannot answer from stale state, for example with a
+//! presumed abort. To the commit protocols, failover looks like a restart with the term as
+//! incarnation, so all of them run unchanged.
 
 use super::machine::{DiskWrite, Process};
 use super::message::{AttemptId, BankEvent, BankEventKind, Message, Takeover, Timer};
@@ -32,7 +32,7 @@ impl Payload for ReplicatedWal {
     type State = DurableState;
 
     fn command_bytes(entry: &WalEntry) -> u64 {
-        entry.1.bytes()
+        entry.record.bytes()
     }
 
     fn state_bytes(state: &DurableState) -> u64 {
@@ -163,7 +163,7 @@ impl GroupMember {
         while self.replica.apply().is_some() {}
         let (raft_node, applied) = (self.replica.node(), self.replica.applied());
         let term = (raft_node.role() == Role::Leader).then(|| raft_node.term());
-        if self.leader.as_ref().map(|leader| leader.0) != term {
+        if self.leader.as_ref().map(|(leader_term, _)| *leader_term) != term {
             self.leader = None;
             self.deferred_effects.clear();
             // Once its own first entry is applied, a leader has applied all entries of earlier
@@ -173,7 +173,7 @@ impl GroupMember {
             }
         }
         while let Some((_, effect)) =
-            self.deferred_effects.pop_front_if(|deferred_effects| deferred_effects.0 <= applied)
+            self.deferred_effects.pop_front_if(|(index, _)| *index <= applied)
         {
             self.router.forward_effect(effect, ctx);
         }
@@ -214,7 +214,8 @@ impl GroupMember {
             match effect {
                 Effect::Persist(DiskWrite::Wal(entry)) => entries.push(entry),
                 Effect::Fence if entries.is_empty() => {
-                    entries.push(WalEntry(u64::MAX, WalRecord::Batch(Rc::default())));
+                    // No state reaches this LSN, so replay skips the entry.
+                    entries.push(WalEntry { lsn: u64::MAX, record: WalRecord::Batch(Rc::default()) });
                 }
                 _ if entries.is_empty() => self.router.forward_effect(effect, ctx),
                 Effect::Fence => {}

@@ -53,18 +53,24 @@ impl TransferRecord {
 /// Event sequence number and description of an invariant's first violation.
 pub(super) type FirstViolation = Option<(u32, String)>;
 
+/// The quantities that a bank must conserve.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Totals {
+    money: i64,
+    accounts: i64,
+}
+
 #[derive(Clone, Debug, Default)]
 pub struct BankMonitor {
     /// Recent transfers of each client, with their attempt numbers.
     transfers: BTreeMap<u32, VecDeque<(u32, TransferRecord)>>,
-    /// Initial sum of balances and number of accounts.
-    initial_totals: Option<(i64, i64)>,
+    initial_totals: Option<Totals>,
     /// Current excess over `initial_totals`, unchanged since `imbalance_event`.
-    imbalance: (i64, i64),
+    imbalance: Totals,
     imbalance_event: u32,
-    /// Acquisition time of the oldest lock on a running shard, and the event at which it was
-    /// sampled.
-    oldest_lock: (Option<Time>, u32),
+    /// Acquisition time of the oldest lock on a running shard, as of `oldest_lock_event`.
+    oldest_lock_since: Option<Time>,
+    oldest_lock_event: u32,
     prepared: u64,
     applied: u64,
     responses: u64,
@@ -87,7 +93,7 @@ const MAX_LOCK_AGE: Duration = Duration::seconds(1);
 impl BankMonitor {
     /// Money created or destroyed, after allowing for transfers in flight.
     pub(super) fn permanent_imbalance(&self) -> u64 {
-        self.imbalance.0.unsigned_abs()
+        self.imbalance.money.unsigned_abs()
     }
 
     fn record(&mut self, txn: AttemptId, ledger: &GlobalLedger<'_>) -> &mut TransferRecord {
@@ -146,19 +152,22 @@ impl BankMonitor {
             BankEventKind::Completed(..) => self.responses += 1,
             _ => {}
         }
-        let is_negative = matches!(event.kind, BankEventKind::Applied(_, min_balance) | BankEventKind::Compensated(_, min_balance) if min_balance < 0);
+        let is_negative = match event.kind {
+            BankEventKind::Applied(_, min_balance) | BankEventKind::Compensated(_, min_balance) => min_balance < 0,
+            _ => false,
+        };
         let is_oversold =
             matches!(event.kind, BankEventKind::Applied(..)) && ledger.shared_balance() < 0;
         let is_first = (is_negative || is_oversold) && self.overdrawn.is_none();
         if is_first {
-            let description = "took more from an account than there was";
+            let description = "overdrew an account";
             self.overdrawn =
                 Some((seq, format!("{} {description}", super::display::txn_name(event.txn))));
         }
         self.check_atomicity(seq, event.txn, &record, ledger) || is_first
     }
 
-    /// Sagas do not guarantee serializability, so anomalies do not trigger `when broken`.
+    /// Sagas do not guarantee serializability, so anomalies do not fire the violation trigger.
     fn check_serializability(
         &mut self,
         meta: EventMeta,
@@ -180,7 +189,7 @@ impl BankMonitor {
             *newest = (takeover.term, meta.node).max(*newest);
         }
         // A deposed leader may emit its events long after its successor has moved on.
-        let is_stale_leader = self.leaders.get(&shard).is_some_and(|newest| newest.1 != meta.node);
+        let is_stale_leader = self.leaders.get(&shard).is_some_and(|(_, leader)| *leader != meta.node);
         if !is_participant_event || self.has_shares || is_stale_leader {
             return;
         }
@@ -216,34 +225,34 @@ impl BankMonitor {
         report(
             &mut self.partial_commit,
             partial_commit,
-            "was done by one shard and given up by another",
+            "committed on one shard and aborted on another",
         );
         report(
             &mut self.partial_commit,
             is_abandoned && applied > 0,
-            "is half done, and nobody goes on with it",
+            "was abandoned while partly applied",
         );
         let lost = record.client_outcome == Some(true) && (record.aborted > 0 || is_abandoned);
         report(
             &mut self.false_response,
             lost,
-            "was committed for its client, and a shard gave it up",
+            "was reported as committed, but a shard aborted it",
         );
         let is_forgotten = !record.lost_prepares.is_empty();
         let lost_part = is_forgotten && applied > 0;
         report(
             &mut self.partial_commit,
             lost_part,
-            "was done by one shard and forgotten by another",
+            "committed on one shard, but another lost its prepare",
         );
         let lost_commit = is_forgotten && record.client_outcome == Some(true);
         report(
             &mut self.false_response,
             lost_commit,
-            "was committed for its client, and a shard forgot it",
+            "was reported as committed, but a shard lost its prepare",
         );
         let done = record.client_outcome == Some(false) && applied > 0;
-        report(&mut self.false_response, done, "was aborted for its client, and a shard did it");
+        report(&mut self.false_response, done, "was reported as aborted, but a shard applied it");
         violated
     }
 }
@@ -283,9 +292,9 @@ impl Monitor<Process> for BankMonitor {
         if let Observation::Lab(event) = observation {
             self.check_serializability(meta, event, ledger);
         }
-        let now = (ledger.eventual_total(), ledger.eventual_account_count());
-        let first = *self.initial_totals.get_or_insert(now);
-        let imbalance = (now.0 - first.0, now.1 - first.1);
+        let current = Totals { money: ledger.eventual_total(), accounts: ledger.eventual_account_count() };
+        let initial = *self.initial_totals.get_or_insert(current);
+        let imbalance = Totals { money: current.money - initial.money, accounts: current.accounts - initial.accounts };
         if imbalance != self.imbalance {
             (self.imbalance, self.imbalance_event) = (imbalance, meta.seq);
         }
@@ -296,7 +305,8 @@ impl Monitor<Process> for BankMonitor {
                 meta.at.0.saturating_sub(cluster.clock(node_state.running_on?).since(since).0),
             ))
         };
-        self.oldest_lock = (ledger.nodes.iter().filter_map(oldest_lock).min(), meta.seq);
+        self.oldest_lock_since = ledger.nodes.iter().filter_map(oldest_lock).min();
+        self.oldest_lock_event = meta.seq;
         MonitorResult { violated, metrics_changed: false }
     }
 }
@@ -334,12 +344,12 @@ impl BankInvariant {
         let monitor = input.monitor;
         match self {
             Self::TotalConserved => {
-                let description = match monitor.imbalance {
+                let description = match (monitor.imbalance.money, monitor.imbalance.accounts) {
                     (0, 0) => return None,
-                    (0, 1..) => String::from("an account lies on two shards"),
-                    (0, _) => String::from("an account lies on no shard"),
-                    (money @ 1.., _) => format!("{money} too much"),
-                    (money, _) => format!("{} missing", -money),
+                    (0, 1..) => String::from("an account exists on two shards"),
+                    (0, _) => String::from("an account exists on no shard"),
+                    (money @ 1.., _) => format!("total is {money} too high"),
+                    (money, _) => format!("total is {} too low", -money),
                 };
                 Some((monitor.imbalance_event, description))
             }
@@ -362,12 +372,8 @@ impl BankInvariant {
                     .or_else(|| Self::TotalConserved.violation(input))
             }
             Self::LocksReleased => {
-                let oldest_lock = monitor
-                    .oldest_lock
-                    .0
-                    .map(|since| input.now.since(since))
-                    .filter(|it| *it > MAX_LOCK_AGE)?;
-                Some((monitor.oldest_lock.1, format!("a lock has been held for {oldest_lock}")))
+                let lock_age = input.now.since(monitor.oldest_lock_since?);
+                (lock_age > MAX_LOCK_AGE).then(|| (monitor.oldest_lock_event, format!("a lock has been held for {lock_age}")))
             }
         }
     }
@@ -399,32 +405,32 @@ impl Invariant<Process> for BankInvariant {
             Self::Atomic => (monitor.applied + monitor.prepared == 0)
                 .then_some("no shard took part in a transfer"),
             Self::TruthfulResponses => {
-                (monitor.responses == 0).then_some("no client had an answer")
+                (monitor.responses == 0).then_some("no client received a response")
             }
             Self::LocksReleased => (monitor.prepared == 0).then_some("no shard ever held a lock"),
             Self::ConsistentAudits => (monitor.audits.audits_after_begin == 0)
                 .then_some("no audit ended after a transfer had begun"),
             Self::FreshAudits => {
-                (monitor.audits.audits_after_commit == 0).then_some("no audit came after a commit")
+                (monitor.audits.audits_after_commit == 0).then_some("no audit began after a commit")
             }
             Self::Serializable if monitor.has_shares => {
-                Some("an account in shares has no one balance")
+                Some("serializability does not apply to an account split into shares")
             }
             Self::Serializable if monitor.serializability.completed == 0 => {
-                Some("no transfer was done everywhere")
+                Some("no transfer was applied on all its shards")
             }
             Self::Serializable if monitor.serializability.overflowed => {
-                Some("too many transfers were half done at once to tell")
+                Some("the checker's limit on partly applied transfers was exceeded")
             }
             Self::Serializable => {
                 (monitor.serializability.completed + monitor.audits.audits_after_begin < 2)
-                    .then_some("fewer than two transactions ended")
+                    .then_some("fewer than two transactions completed")
             }
         }
     }
 
     fn describe(self, clusters: &[BankCheckInput<'_>], _: &NodeTable) -> String {
-        if let Some((_, description)) = clusters.iter().find_map(|counter| self.violation(*counter))
+        if let Some((_, description)) = clusters.iter().find_map(|input| self.violation(*input))
         {
             return description;
         }
@@ -435,18 +441,18 @@ impl Invariant<Process> for BankInvariant {
             Self::TotalConserved => {
                 let total: i64 = clusters
                     .iter()
-                    .filter_map(|counter| Some(counter.monitor.initial_totals?.0))
+                    .filter_map(|input| Some(input.monitor.initial_totals?.money))
                     .sum();
-                format!("{total}, as at first")
+                format!("total unchanged at {total}")
             }
             Self::Atomic | Self::NoOverdraft => {
-                format!("{} done", pluralize(sum(|monitor| monitor.applied), "part"))
+                pluralize(sum(|monitor| monitor.applied), "shard commit")
             }
             Self::TruthfulResponses => {
-                format!("{} true", pluralize(sum(|monitor| monitor.responses), "answer"))
+                pluralize(sum(|monitor| monitor.responses), "correct response")
             }
             Self::LocksReleased => {
-                format!("{} taken", pluralize(sum(|monitor| monitor.prepared), "lock"))
+                format!("{} acquired", pluralize(sum(|monitor| monitor.prepared), "lock"))
             }
             Self::ConsistentAudits => {
                 pluralize(sum(|monitor| monitor.audits.audits_after_begin), "audit")
@@ -456,7 +462,7 @@ impl Invariant<Process> for BankInvariant {
             }
             Self::Serializable => {
                 format!(
-                    "{} in order",
+                    "{} checked",
                     pluralize(
                         sum(|monitor| monitor.serializability.completed
                             + monitor.audits.audits_after_begin),

@@ -3,83 +3,83 @@
 use shardlab_base::text::KeywordDoc;
 
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("transfers", "accounts on several shards, and money that is moved between them")];
+    &[("transfers", "a sharded bank that transfers money between accounts")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("transfers", "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("shards", "on how many nodes the accounts lie: 3 shards"),
-    ("accounts", "how many accounts there are, and what each has: 12 accounts = 100"),
-    ("clients", "how many clients move money by themselves: 4 clients"),
+    ("shards", "number of shards: 3 shards"),
+    ("accounts", "number of accounts and their initial balance: 12 accounts = 100"),
+    ("clients", "number of background clients that issue transfers: 4 clients"),
     (
         "two-phase",
-        "two-phase commit: all shards vote, and the coordinator's log decides: two-phase",
+        "two-phase commit; all shards vote and the coordinator logs the decision: two-phase",
     ),
-    ("percolator", "the record of one shard decides, an oracle gives timestamps: percolator"),
-    ("parallel", "committed once all shards have promised, without a log to wait for: parallel"),
-    ("saga", "one step after the other without locks, undone if one fails: saga"),
-    ("queued", "an answer once the money is taken; it arrives later: queued"),
+    ("percolator", "the primary shard's record is the commit point; an oracle issues timestamps: percolator"),
+    ("parallel", "parallel commits; committed once all shards have prepared: parallel"),
+    ("saga", "sequential local commits without locks, compensated on failure: saga"),
+    ("queued", "a saga that responds after its debits; credits are asynchronous: queued"),
     ("calvin", "a sequencer orders all transfers first, and shards run them in that order: calvin"),
     ("escrow", "each shard pays from its own share of account 1: escrow"),
-    ("counters", "each shard counts what it takes from account 1; they reconcile later: counters"),
-    ("stock", "what account 1 has, from which all clients then take: stock 1000"),
-    ("replicas", "each shard, the coordinator and the oracle is a Raft group: 3 replicas"),
-    ("auditors", "how many clients add up all accounts by themselves: 2 auditors"),
-    ("movers", "how many clients move accounts to other shards by themselves: 2 movers"),
+    ("counters", "each shard counts its withdrawals from account 1 and reconciles by gossip: counters"),
+    ("stock", "initial balance of account 1, which every background transfer then debits: stock 1000"),
+    ("replicas", "Raft group size for each shard, the coordinator and the oracle: 3 replicas"),
+    ("auditors", "number of background clients that sum all accounts: 2 auditors"),
+    ("movers", "number of background clients that migrate accounts between shards: 2 movers"),
     ("snapshot-reads", "an audit reads all shards at one timestamp: snapshot-reads"),
-    ("hybrid", "snapshot reads by hybrid clocks that are off by at most so much: hybrid 5ms"),
-    ("commit-wait", "snapshot reads by clocks whose error each commit waits out: commit-wait 5ms"),
-    ("lock-wait", "a transfer waits for a lock, and a timeout ends a deadlock: lock-wait"),
-    ("lock-order", "a transfer waits for locks, one shard after the other: lock-order"),
-    ("across", "how many shards a transfer is about; with 1 its accounts are co-located: across 3"),
-    ("at-first", "the first shard of a transfer coordinates it, and no other node: at-first"),
-    ("at-client", "the machine of the clients coordinates their transfers: at-client"),
-    ("until", "when clients begin with nothing more: until 5s"),
-    ("timeout", "how long a node waits for another one: timeout 250ms"),
+    ("hybrid", "snapshot reads using hybrid logical clocks with this maximum error: hybrid 5ms"),
+    ("commit-wait", "snapshot reads using commit wait with this maximum clock error: commit-wait 5ms"),
+    ("lock-wait", "wait for locks and break deadlocks by timeout: lock-wait"),
+    ("lock-order", "wait for locks and acquire them in shard order: lock-order"),
+    ("across", "number of shards per transfer; with 1, its accounts are co-located: across 3"),
+    ("shard-coordinated", "coordinate each transfer on its first shard: shard-coordinated"),
+    ("client-coordinated", "coordinate transfers on the client node: client-coordinated"),
+    ("until", "time at which the background workload stops: until 5s"),
+    ("timeout", "timeout for requests between nodes: timeout 250ms"),
 ];
 
 pub const COMMANDS: &[KeywordDoc] = &[
-    ("pay", "move money from one account to others: pay 30 from 1 to 2"),
-    ("relocate", "move an account to another shard, by two-phase commit: relocate 1 to n3"),
-    ("audit", "a client adds up the accounts of all shards: audit"),
-    ("resolve", "an operator ends all that a shard is in doubt about: resolve n2 abort"),
+    ("pay", "transfer money between accounts: pay 30 from 1 to 2"),
+    ("relocate", "migrate an account to another shard with two-phase commit: relocate 1 to n3"),
+    ("audit", "sum the balances on all shards: audit"),
+    ("resolve", "heuristically commit or abort a shard's in-doubt transfers: resolve n2 abort"),
 ];
 
 /// Triggers for `when`.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("prepared", "a shard has promised its part of a transfer, and holds its locks"),
-    ("in-doubt", "a shard has promised its part, hears nothing, and asks"),
-    ("decided", "it is on a disk that a transfer is committed"),
-    ("applied", "a shard has done its part of a transfer"),
-    ("undone", "a shard has taken back a step of a saga"),
-    ("audited", "a client has added up the accounts of all shards"),
+    ("prepared", "a shard prepares a transfer and holds its locks"),
+    ("in-doubt", "a prepared shard times out and queries the outcome"),
+    ("decided", "a commit decision is durable"),
+    ("applied", "a shard applies its part of a transfer"),
+    ("compensated", "a shard compensates a saga step"),
+    ("audited", "an audit completes"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("transferred", "transfers that were committed, as their clients know"),
-    ("conflicts", "tries that met a lock, or an account that had changed"),
-    ("lock-time", "how long a shard held its locks for a transfer, on average"),
-    ("longest-lock", "the longest time that a shard held its locks for a transfer"),
+    ("transferred", "committed transfers acknowledged to clients"),
+    ("conflicts", "attempts aborted by a lock or write conflict"),
+    ("lock-time", "mean time that a shard held a transfer's locks"),
+    ("longest-lock", "maximum time that a shard held a transfer's locks"),
     (
-        "doubt-time",
-        "the longest time that a shard was in doubt, from its vote on, if it had to ask",
+        "in-doubt-time",
+        "maximum time from vote to decision on a shard that had to query the outcome",
     ),
-    ("wrong-time", "how long the accounts that one could read did not add up"),
-    ("transfer-messages", "messages between nodes for each transfer that was committed"),
-    ("transfer-writes", "writes that something waited for, for each transfer that was committed"),
-    ("relocated", "moves of accounts that were committed, as their clients know"),
-    ("misrouted", "tries of transfers that came to a shard which an account had left"),
-    ("audits", "audits that had an answer from every shard"),
-    ("audit-time", "how long an audit took, on average"),
-    ("audit-restarts", "audits that met an uncertain commit and read again"),
-    ("lock-cycles", "deadlocks across shards"),
-    ("stock-drift", "how much was taken from account 1 that some shard does not know of"),
-    ("oversold", "how much more was taken from account 1 than it had"),
+    ("inconsistent-time", "time during which readers would have seen a wrong total balance"),
+    ("transfer-messages", "protocol messages per committed transfer"),
+    ("transfer-writes", "forced log writes per committed transfer"),
+    ("relocated", "committed account migrations acknowledged to clients"),
+    ("misrouted", "transfer attempts sent to a migrated account's former shard"),
+    ("audits", "completed audits"),
+    ("audit-time", "mean audit latency"),
+    ("audit-restarts", "audits restarted by a commit in their uncertainty interval"),
+    ("deadlocks", "deadlocks across shards"),
+    ("stock-drift", "largest amount withdrawn from account 1 that some shard has not yet learned of"),
+    ("oversold", "amount by which account 1 is overdrawn"),
 ];
 
 pub const DURATION_METRICS: &[&str] =
-    &["lock-time", "longest-lock", "doubt-time", "wrong-time", "audit-time"];
+    &["lock-time", "longest-lock", "in-doubt-time", "inconsistent-time", "audit-time"];
 
 /// Generic client metrics that this lab also reports.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed", "retries"];
@@ -88,26 +88,27 @@ pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "fa
 pub const INVARIANTS: &[KeywordDoc] = &[
     (
         "bank-total",
-        "what the accounts have, with all that is on its way, is what they had at first",
+        "the sum of all balances and money in flight equals the initial total",
     ),
     (
-        "all-or-nothing",
-        "no shard does its part of a transfer that another one has given up or forgotten",
+        "atomic-commit",
+        "no shard commits a transfer that another shard has aborted or lost",
     ),
     (
-        "true-answers",
-        "no shard gives up what a client was told is committed, or does what is aborted",
+        "outcome-matches-reply",
+        "the outcome reported to a client matches the outcome on every shard",
     ),
-    ("never-overdrawn", "no account has less than nothing"),
-    ("no-lock-left", "in the end no shard that runs has held a lock for longer than a second"),
+    ("never-overdrawn", "no balance is ever negative"),
+    ("no-orphaned-locks", "at the end of the run, no running shard holds a lock older than one second"),
     (
-        "one-snapshot",
-        "every audit finds the bank's total, and agrees with the last one on the order of transfers",
+        "consistent-audits",
+        "every audit reads the correct total and agrees with the previous audit on the order of \
+         transfers",
     ),
     ("fresh-audits", "every audit sees the transfers that were committed before it began"),
     (
         "serializable-transfers",
-        "transfers find what they would one after the other, and audits the right sum",
+        "transfers and audits are equivalent to some serial execution",
     ),
 ];
 

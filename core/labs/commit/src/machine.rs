@@ -132,7 +132,7 @@ impl Machine for Process {
 
     fn write_bytes(write: &DiskWrite) -> u64 {
         match write {
-            DiskWrite::Wal(entry) => entry.1.bytes(),
+            DiskWrite::Wal(entry) => entry.record.bytes(),
             DiskWrite::Raft(write) => write.bytes(),
         }
     }

@@ -24,7 +24,7 @@ pub struct AttemptId {
 impl AttemptId {
     /// Placeholder for events that concern no transaction.
     pub const NONE: Self = Self { client: 0, attempt: 0 };
-    /// Ordinary client IDs stay below this, because a run has fewer events.
+    /// Client IDs from here up migrate accounts. A run's event limit keeps other IDs below it.
     pub const FIRST_MIGRATION_CLIENT: u32 = 1 << 20;
 
     #[must_use]
@@ -130,15 +130,15 @@ impl Hash for TimestampPurpose {
 
 #[derive(Clone, Debug)]
 pub enum Message {
-    /// A client request, with the coordinator incarnation that it addresses.
+    /// A client request, with the coordinator incarnation (restart epoch) that it addresses.
     Transfer(Rc<Transfer>, Time),
     /// The outcome, with the coordinator's current incarnation.
     Response(AttemptId, TransferOutcome, Time),
     Prepare(Rc<TxnBranch>),
     Vote(AttemptId, TransferOutcome),
-    /// Commit (true) or abort, and the commit timestamp.
+    /// Tells a participant to commit or abort.
     Decision(AttemptId, bool, u64),
-    /// The participant's final outcome: true if committed.
+    /// The participant's final outcome.
     Ack(AttemptId, bool),
     QueryOutcome(AttemptId),
     GetTimestamp(AttemptId, TimestampPurpose),
@@ -175,58 +175,58 @@ pub enum Message {
 }
 
 tagged!(Message {
-    0 Transfer(a, b),
-    1 Response(a, b, c),
-    2 Prepare(a),
-    3 Vote(a, b),
-    4 Decision(a, b, c),
-    5 Ack(a, b),
-    6 QueryOutcome(a),
-    7 GetTimestamp(a, b),
-    8 Timestamp(a, b, c),
-    9 ExecuteStep(a),
-    10 Compensate(a),
-    11 StepResult(a, b),
-    12 Compensated(a),
-    13 QueryVote(a),
-    14 VoteAt(a, b, c),
-    15 Read(a),
-    16 Sum(a),
-    17 SnapshotTooOld(a),
-    18 ReadPositions(a, b),
-    19 Execute(a),
-    20 ReadResult(a, b),
-    21 QueryReadResult(a),
-    22 Counters(a),
-    23 Raft(a),
-    24 NewLeader(a),
-    25 MigrationVote(a, b, c),
-    26 Redirect(a, b, c),
+    0 Transfer(transfer, incarnation),
+    1 Response(txn, outcome, incarnation),
+    2 Prepare(branch),
+    3 Vote(txn, outcome),
+    4 Decision(txn, commit, commit_ts),
+    5 Ack(txn, committed),
+    6 QueryOutcome(txn),
+    7 GetTimestamp(txn, purpose),
+    8 Timestamp(txn, timestamp, purpose),
+    9 ExecuteStep(branch),
+    10 Compensate(branch),
+    11 StepResult(step, outcome),
+    12 Compensated(step),
+    13 QueryVote(txn),
+    14 VoteAt(txn, outcome, min_commit_ts),
+    15 Read(read),
+    16 Sum(response),
+    17 SnapshotTooOld(audit),
+    18 ReadPositions(audit, positions),
+    19 Execute(transfer),
+    20 ReadResult(txn, has_funds),
+    21 QueryReadResult(txn),
+    22 Counters(counters),
+    23 Raft(message),
+    24 NewLeader(incarnation),
+    25 MigrationVote(txn, balance, min_commit_ts),
+    26 Redirect(txn, account, shard_index),
 });
 
 impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Transfer(..) => "pay",
-            Self::Response(..) => "answer",
+            Self::Transfer(..) => "transfer",
+            Self::Response(..) => "response",
             Self::Prepare(_) => "prepare",
             Self::Vote(..) | Self::VoteAt(..) | Self::MigrationVote(..) => "vote",
-            Self::Redirect(..) => "elsewhere",
+            Self::Redirect(..) => "redirect",
             Self::Decision(_, true, _) => "commit",
             Self::Decision(_, false, _) => "abort",
-            Self::Ack(..) => "done",
-            Self::QueryOutcome(_) => "doubt",
+            Self::Ack(..) => "ack",
+            Self::QueryOutcome(_) => "query-outcome",
             Self::GetTimestamp(..) | Self::Timestamp(..) | Self::ReadPositions(..) => "timestamp",
             Self::ExecuteStep(_) => "step",
-            Self::Compensate(_) => "undo",
-            Self::StepResult(..) => "stepped",
-            Self::Compensated(_) => "undone",
-            Self::QueryVote(_) | Self::QueryReadResult(_) => "recall",
+            Self::Compensate(_) => "compensate",
+            Self::StepResult(..) => "step-result",
+            Self::Compensated(_) => "compensated",
+            Self::QueryVote(_) | Self::QueryReadResult(_) => "query-vote",
             Self::Read(_) => "read",
             Self::Sum(_) | Self::SnapshotTooOld(_) => "sum",
-            Self::Execute(_) => "run",
-            Self::ReadResult(..) => "covered",
+            Self::Execute(_) => "execute",
+            Self::ReadResult(..) => "read-result",
             Self::Counters(_) => "counters",
             Self::Raft(message) => message.kind(),
             Self::NewLeader(_) => "leader",
@@ -292,12 +292,12 @@ impl Message {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     Transfer(Rc<[Leg]>),
-    /// Heuristically commits (true) or aborts all prepared transfers on a shard.
+    /// Heuristically commits or aborts all prepared transfers on a shard.
     Resolve(bool),
     Audit,
 }
 
-tagged!(Request { 0 Transfer(a), 1 Resolve(a), 2 Audit });
+tagged!(Request { 0 Transfer(legs), 1 Resolve(commit), 2 Audit });
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Timer {
@@ -316,15 +316,15 @@ pub enum Timer {
 }
 
 tagged!(Timer {
-    0 NextTransfer(a),
-    1 Retry(a),
-    2 ClientTimeout(a),
-    3 CoordinatorTimeout(a),
-    4 InDoubt(a),
-    5 Audit(a),
+    0 NextTransfer(client_id),
+    1 Retry(client_id),
+    2 ClientTimeout(client_id),
+    3 CoordinatorTimeout(txn),
+    4 InDoubt(txn),
+    5 Audit(auditor_id),
     6 WakeWaiters,
     7 Gossip,
-    8 Raft(a),
+    8 Raft(timer),
 });
 
 /// A trace event, with the protocol cost that the node incurred since its previous event.
@@ -371,7 +371,7 @@ pub enum BankEventKind {
     Prepared,
     Rejected(TransferOutcome),
     InDoubt,
-    /// The final decision: true if committed.
+    /// The coordinator reached its final decision.
     Decided(bool),
     /// A participant committed: net balance change and lowest resulting balance.
     Applied(i64, i64),
@@ -379,7 +379,7 @@ pub enum BankEventKind {
     Aborted,
     /// A saga step was undone: net balance change and lowest resulting balance.
     Compensated(i64, i64),
-    /// An operator forced a commit (true) or abort on one shard.
+    /// An operator forced a commit or abort on one shard.
     HeuristicDecision(bool),
     /// The client's outcome, and the time since its first attempt.
     Completed(TransferOutcome, Duration),
@@ -398,23 +398,23 @@ pub enum BankEventKind {
 }
 
 tagged!(BankEventKind {
-    0 Requested(a),
+    0 Requested(transfer),
     1 Prepared,
-    2 Rejected(a),
+    2 Rejected(reason),
     3 InDoubt,
-    4 Decided(a),
-    5 Applied(a, b),
+    4 Decided(commit),
+    5 Applied(delta, min_balance),
     6 Aborted,
-    7 Compensated(a, b),
-    8 HeuristicDecision(a),
-    9 Completed(a, b),
+    7 Compensated(delta, min_balance),
+    8 HeuristicDecision(commit),
+    9 Completed(outcome, latency),
     10 AuditStarted,
     11 AuditRestarted,
-    12 AuditCompleted(a),
+    12 AuditCompleted(result),
     13 AuditFailed,
-    14 LockWait(a),
-    15 Sequenced(a),
-    16 ShareChanged(a),
-    17 BecameLeader(a),
+    14 LockWait(holder),
+    15 Sequenced(sequence),
+    16 ShareChanged(summary),
+    17 BecameLeader(takeover),
     18 NothingToResolve,
 });

@@ -19,8 +19,17 @@ const MAX_TIMELINES: usize = 12;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TransferTimeline {
     pub transfer: Rc<Transfer>,
-    /// Time, event sequence number, node and kind of each event.
-    pub steps: Vec<(Time, u32, NodeId, BankEventKind)>,
+    pub steps: Vec<TimelineStep>,
+}
+
+/// One trace event of a transfer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TimelineStep {
+    pub at: Time,
+    /// Position in the trace.
+    pub seq: u32,
+    pub node: NodeId,
+    pub kind: BankEventKind,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,7 +62,7 @@ struct ImbalanceTracker {
     count: u32,
     since: Time,
     total: Duration,
-    /// Their combined balance change.
+    /// Combined balance change of the visibly partial transfers.
     net: i64,
     /// Money created or destroyed. Read from node state, because a lost prepare emits no event.
     permanent: u64,
@@ -225,10 +234,10 @@ impl BankMetrics {
                 && timeline
                     .steps
                     .iter()
-                    .any(|step| step.2 == node && step.3 == BankEventKind::InDoubt)
+                    .any(|step| step.node == node && step.kind == BankEventKind::InDoubt)
         };
         if let Some(timeline) = matching.filter(|timeline| !is_repeat(timeline)) {
-            timeline.steps.push((at, seq, node, event.kind.clone()));
+            timeline.steps.push(TimelineStep { at, seq, node, kind: event.kind.clone() });
         }
     }
 
@@ -261,7 +270,7 @@ impl BankMetrics {
     /// The node itself or its group; `None` for a superseded leader.
     fn logical_node(&self, node: NodeId) -> Option<NodeId> {
         let Some(&(group, term)) = self.leaders.get(&node) else { return Some(node) };
-        self.leaders.values().all(|other| other.0 != group || other.1 <= term).then_some(group)
+        self.leaders.values().all(|&(other_group, other_term)| other_group != group || other_term <= term).then_some(group)
     }
 
     /// Fills in lock events that the previous leader did not emit.
@@ -275,7 +284,7 @@ impl BankMetrics {
                 } else {
                     BankEventKind::Prepared
                 };
-                timeline.steps.push((at, seq, takeover.group, kind));
+                timeline.steps.push(TimelineStep { at, seq, node: takeover.group, kind });
             }
         }
         self.resync_locks(takeover.group, &takeover.prepared, at);
@@ -439,7 +448,7 @@ impl MetricsCollector for BankMetrics {
             "audit-restarts" => count_if(|it| it.audits_begun > 0, |it| it.audit_restarts),
             "audit-time" => (sum(|it| it.audit_latency.total()) > 0)
                 .then(|| max_of(&|it| it.audit_latency.mean())),
-            "lock-cycles" => {
+            "deadlocks" => {
                 count_if(|it| it.waits_for.cycles.is_some(), |it| it.waits_for.cycles.unwrap_or(0))
             }
             "stock-drift" => count_if(|it| !it.shares.is_empty(), Self::drift),
@@ -453,6 +462,7 @@ impl MetricsCollector for BankMetrics {
                 Some(Number::count(sum(|it| it.conflicts + it.transient_aborts + it.misrouted)))
             }
             "throughput" => {
+                // Converts commits per microsecond to millionths of a commit per second.
                 let rate = u128::from(committed) * 1_000_000_000_000 / u128::from(now.0.max(1));
                 Some(Number::rate(rate))
             }
@@ -463,10 +473,10 @@ impl MetricsCollector for BankMetrics {
             "longest-lock" => {
                 Some(max_of(&|it| it.longest(now, |lock| Some(lock.since), it.max_lock_time)))
             }
-            "doubt-time" => Some(max_of(&|it| {
+            "in-doubt-time" => Some(max_of(&|it| {
                 it.longest(now, |lock| lock.in_doubt_since, it.max_in_doubt_time)
             })),
-            "wrong-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
+            "inconsistent-time" => Some(max_of(&|it| it.imbalance.imbalanced_time(now))),
             "transfer-messages" => {
                 if_committed(Number::ratio(fraction_millionths(sum(|it| it.messages), committed)))
             }
@@ -490,6 +500,6 @@ impl MetricsCollector for BankMetrics {
     }
 
     fn evidence(&self, metric: &str, _: &CommonMetrics) -> Option<u32> {
-        self.first_in_doubt_event.filter(|_| metric == "doubt-time")
+        self.first_in_doubt_event.filter(|_| metric == "in-doubt-time")
     }
 }

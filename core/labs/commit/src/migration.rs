@@ -24,7 +24,7 @@ pub enum AccountLocation {
     #[default]
     Initial,
     At(u8),
-    /// Source and destination. If they are equal, the migration only verifies the location.
+    /// If `from` equals `to`, the migration only verifies the location.
     Outgoing(u8, u8),
     Incoming(u8),
 }
@@ -153,10 +153,10 @@ impl BankNode {
         (balance, timestamp): (i64, u64),
         ctx: Ctx<'_, '_>,
     ) {
-        if let Some((_, branch, _)) =
+        if let Some(destination) =
             self.active.get_mut(&txn).and_then(|it| it.participants.get_mut(1))
         {
-            *branch = with_delta(branch, balance);
+            destination.branch = with_delta(&destination.branch, balance);
         }
         self.on_message(from, Message::VoteAt(txn, TransferOutcome::Committed, timestamp), ctx);
     }

@@ -41,8 +41,10 @@ pub struct BankNode {
     batch: Option<Vec<WalRecord>>,
     /// Parallel commits: prepare timestamps collected from other participants while in doubt.
     pub(super) recovery_votes: BTreeMap<AttemptId, BTreeMap<NodeId, u64>>,
-    /// Messages and forced writes since the last trace event.
-    unreported_cost: (u32, u32),
+    /// Protocol messages sent since the last trace event.
+    unreported_messages: u32,
+    /// Forced writes since the last trace event.
+    unreported_writes: u32,
 }
 
 pub(super) type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
@@ -75,7 +77,8 @@ impl BankNode {
             read_results: BTreeMap::new(),
             batch: None,
             recovery_votes: BTreeMap::new(),
-            unreported_cost: (0, 0),
+            unreported_messages: 0,
+            unreported_writes: 0,
         }
     }
 
@@ -127,7 +130,7 @@ impl BankNode {
     }
 
     pub(super) fn send(&mut self, to: NodeId, message: Message, ctx: Ctx<'_, '_>) {
-        self.unreported_cost.0 += u32::from(to != ctx.id && message.is_protocol_message());
+        self.unreported_messages += u32::from(to != ctx.id && message.is_protocol_message());
         ctx.send(to, message);
     }
 
@@ -144,7 +147,7 @@ impl BankNode {
     /// Logs a record and counts it as a forced write. Later effects of this step wait until it is
     /// durable.
     pub(super) fn log_forced(&mut self, record: WalRecord, ctx: Ctx<'_, '_>) {
-        self.unreported_cost.1 += 1;
+        self.unreported_writes += 1;
         self.log_unforced(record, ctx);
     }
 
@@ -155,7 +158,7 @@ impl BankNode {
             self.state.apply(&record);
             return batch.push(record);
         }
-        let entry = WalEntry(self.state.next_lsn, record);
+        let entry = WalEntry { lsn: self.state.next_lsn, record };
         self.state.replay(&entry);
         ctx.persist(DiskWrite::Wal(entry));
     }
@@ -167,17 +170,16 @@ impl BankNode {
     }
 
     pub(super) fn end_batch(&mut self, ctx: Ctx<'_, '_>) {
-        if let Some(all) = self.batch.take().filter(|all| !all.is_empty()) {
-            ctx.persist(DiskWrite::Wal(WalEntry(
-                self.state.next_lsn,
-                WalRecord::Batch(all.into()),
-            )));
+        if let Some(records) = self.batch.take().filter(|records| !records.is_empty()) {
+            let record = WalRecord::Batch(records.into());
+            ctx.persist(DiskWrite::Wal(WalEntry { lsn: self.state.next_lsn, record }));
             self.state.next_lsn += 1;
         }
     }
 
     pub(super) fn emit(&mut self, txn: AttemptId, kind: BankEventKind, ctx: Ctx<'_, '_>) {
-        let (messages, forced_writes) = core::mem::take(&mut self.unreported_cost);
+        let messages = core::mem::take(&mut self.unreported_messages);
+        let forced_writes = core::mem::take(&mut self.unreported_writes);
         ctx.trace(BankEvent { txn, kind, messages, forced_writes });
     }
 
@@ -190,22 +192,13 @@ impl BankNode {
     ) -> Vec<Participant> {
         let shards = self.settings.shards_of(&transfer.legs);
         let Some(decider) = decider.or_else(|| shards.first().copied()) else { return Vec::new() };
-        let all: Rc<[NodeId]> = shards.as_slice().into();
+        let all_shards: Rc<[NodeId]> = shards.as_slice().into();
         let participant = |shard: &NodeId| {
             let local_legs =
                 transfer.legs.iter().filter(|leg| self.settings.shard_of(leg) == *shard);
             let legs = local_legs.copied().collect();
-            (
-                *shard,
-                Rc::new(TxnBranch {
-                    txn: transfer.txn,
-                    legs,
-                    decider,
-                    shards: all.clone(),
-                    start_ts,
-                }),
-                false,
-            )
+            let branch = TxnBranch { txn: transfer.txn, legs, decider, shards: all_shards.clone(), start_ts };
+            Participant { shard: *shard, branch: Rc::new(branch), has_confirmed: false }
         };
         shards.iter().map(participant).collect()
     }
@@ -216,17 +209,17 @@ impl BankNode {
         active.phase = CoordinatorPhase::Voting;
         let mut participants = active.participants.clone();
         if txn.is_migration() {
-            participants.retain(|participant| !participant.2);
+            participants.retain(|participant| !participant.has_confirmed);
             participants.truncate(1);
         } else if self.settings.locking == LockPolicy::Ordered {
             let next = participants
                 .iter()
-                .filter(|participant| !participant.2)
-                .map(|participant| participant.0)
+                .filter(|participant| !participant.has_confirmed)
+                .map(|participant| participant.shard)
                 .min();
-            participants.retain(|participant| Some(participant.0) == next);
+            participants.retain(|participant| Some(participant.shard) == next);
         }
-        for (shard, branch, _) in participants {
+        for Participant { shard, branch, .. } in participants {
             self.send(shard, Message::Prepare(branch), ctx);
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
@@ -265,11 +258,11 @@ impl BankNode {
             return false;
         }
         let is_new =
-            active.participants.iter().any(|participant| participant.0 == from && !participant.2);
+            active.participants.iter().any(|participant| participant.shard == from && !participant.has_confirmed);
         for participant in &mut active.participants {
-            participant.2 |= participant.0 == from;
+            participant.has_confirmed |= participant.shard == from;
         }
-        let is_last = active.participants.iter().all(|participant| participant.2);
+        let is_last = active.participants.iter().all(|participant| participant.has_confirmed);
         let is_sequential = self.settings.locking == LockPolicy::Ordered || txn.is_migration();
         if is_new && !is_last && is_sequential {
             self.send_prepares(txn, ctx);
@@ -281,7 +274,7 @@ impl BankNode {
     pub(super) fn abort(&mut self, txn: AttemptId, reason: TransferOutcome, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
-        for (shard, ..) in active.participants {
+        for Participant { shard, .. } in active.participants {
             self.send(shard, Message::Decision(txn, false, 0), ctx);
         }
         self.respond(active.client, txn, reason, ctx);
@@ -371,7 +364,7 @@ impl BankNode {
             Message::GetTimestamp(txn, purpose) => self.issue_timestamp(from, txn, purpose, ctx),
             Message::Timestamp(txn, timestamp, purpose) => {
                 // The oracle emits no events, so its reply is counted here.
-                self.unreported_cost.0 += 1;
+                self.unreported_messages += 1;
                 self.on_timestamp(txn, timestamp, purpose, ctx);
             }
             Message::Read(query) => self.on_audit_read(from, *query, ctx),

@@ -1,5 +1,5 @@
-//! Parallel commits. Invariant: a transfer is committed exactly when all participants have durably
-//! prepared, whether or not any node knows it.
+//! Parallel commits (Taft et al., CockroachDB, 2020). Invariant: a transfer is committed exactly
+//! when all participants have durably prepared, whether or not any node knows it.
 //!
 //! The coordinator needs no log and responds one write earlier than in two-phase commit. In
 //! exchange, an in-doubt participant must query all others. One that has not prepared logs that it
@@ -47,8 +47,8 @@ impl BankNode {
         let Some(active) = self.active.remove(&txn) else { return };
         ctx.cancel_timer(Timer::CoordinatorTimeout(txn));
         self.respond(active.client, txn, TransferOutcome::Committed, ctx);
-        for (shard, ..) in active.participants {
-            self.send(shard, Message::Decision(txn, true, active.commit_ts), ctx);
+        for participant in active.participants {
+            self.send(participant.shard, Message::Decision(txn, true, active.commit_ts), ctx);
         }
         self.emit(txn, BankEventKind::Decided(true), ctx);
     }
@@ -58,8 +58,8 @@ impl BankNode {
         let missing: Vec<NodeId> = active
             .participants
             .iter()
-            .filter(|participant| !participant.2)
-            .map(|participant| participant.0)
+            .filter(|participant| !participant.has_confirmed)
+            .map(|participant| participant.shard)
             .collect();
         for shard in missing {
             self.send(shard, Message::QueryVote(txn), ctx);

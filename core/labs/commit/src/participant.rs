@@ -11,6 +11,9 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
+/// How long a prepared shard waits for the decision, relative to the coordinator's timeout.
+const IN_DOUBT_TIMEOUT_PERCENT: u32 = 200;
+
 impl BankNode {
     pub(super) fn conflicting_holder(&self, leg: &Leg) -> Option<AttemptId> {
         let ignores_locks = self.has_bug(Bug::MoveLocked) && leg.destination().is_some();
@@ -79,7 +82,7 @@ impl BankNode {
         } else {
             self.log_forced(prepared, ctx);
         }
-        ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout.scaled(200));
+        ctx.set_timer(Timer::InDoubt(txn), self.settings.timeout.scaled(IN_DOUBT_TIMEOUT_PERCENT));
         self.send_vote(from, txn, TransferOutcome::Committed, ctx);
         self.emit(txn, BankEventKind::Prepared, ctx);
     }

@@ -109,7 +109,7 @@ impl BankNode {
         let Some(active) = self.active.get(&txn) else { return };
         let timestamp = active.commit_ts;
         let shards: Vec<NodeId> =
-            active.participants.iter().map(|participant| participant.0).collect();
+            active.participants.iter().map(|participant| participant.shard).collect();
         let recipients = if primary { &shards[..1] } else { &shards[1..] };
         for shard in recipients {
             self.send(*shard, Message::Decision(txn, true, timestamp), ctx);
@@ -126,7 +126,7 @@ impl BankNode {
         let Some(active) = self.active.get_mut(&txn) else { return };
         let client = active.client;
         let is_primary =
-            active.participants.first().is_some_and(|participant| participant.0 == from);
+            active.participants.first().is_some_and(|participant| participant.shard == from);
         match active.phase {
             CoordinatorPhase::CommittingSecondaries => {
                 active.phase = CoordinatorPhase::CommittingPrimary;
@@ -181,7 +181,7 @@ impl BankNode {
         let Some(active) = self.active.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::QueryingPrimary => {
-                let Some(primary) = active.participants.first().map(|participant| participant.0)
+                let Some(primary) = active.participants.first().map(|participant| participant.shard)
                 else {
                     return;
                 };

@@ -1,4 +1,4 @@
-//! Read-cost attribution. This lab has no key-value reads, so no message counts.
+//! Read-cost attribution. This lab has no key-value reads, so no message is attributed to one.
 
 use super::{BankEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

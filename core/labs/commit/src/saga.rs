@@ -20,7 +20,7 @@ use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
 fn has_debit(step: &Participant) -> bool {
-    step.1.legs.iter().any(|leg| leg.delta < 0)
+    step.branch.legs.iter().any(|leg| leg.delta < 0)
 }
 
 /// Moves the credits of all debiting shards but the last into separate final steps. Debiting shards
@@ -28,13 +28,13 @@ fn has_debit(step: &Participant) -> bool {
 fn order_steps(mut steps: Vec<Participant>) -> Vec<Participant> {
     let debit_steps = steps.iter().filter(|step| has_debit(step)).count();
     let mut deferred_credits = Vec::new();
-    for (shard, branch, _) in steps.iter_mut().take(debit_steps.saturating_sub(1)) {
+    for Participant { shard, branch, .. } in steps.iter_mut().take(debit_steps.saturating_sub(1)) {
         let (debits, credits): (Vec<Leg>, Vec<Leg>) =
             branch.legs.iter().partition(|leg| leg.delta < 0);
         if !credits.is_empty() {
             let step =
                 |legs: Vec<Leg>| Rc::new(TxnBranch { legs: legs.into(), ..(**branch).clone() });
-            deferred_credits.push((*shard, step(credits), false));
+            deferred_credits.push(Participant { shard: *shard, branch: step(credits), has_confirmed: false });
             *branch = step(debits);
         }
     }
@@ -75,13 +75,14 @@ impl BankNode {
             CoordinatorPhase::Executing(index, _) => (index, Message::ExecuteStep),
             _ => return,
         };
-        let Some((shard, branch, _)) = active.participants.get(index).cloned() else { return };
+        let Some(Participant { shard, branch, .. }) = active.participants.get(index).cloned() else { return };
         self.send(shard, message(branch), ctx);
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
 
     fn saga_at_step(&self, step: SagaStepId) -> Option<&ActiveTransfer> {
-        let active = self.active.get(&step.0)?;
+        let (txn, _) = step;
+        let active = self.active.get(&txn)?;
         let (CoordinatorPhase::Executing(index, _) | CoordinatorPhase::Compensating(index, _)) =
             active.phase
         else {
@@ -90,7 +91,7 @@ impl BankNode {
         active
             .participants
             .get(index)
-            .is_some_and(|part| part.1.step_id() == step)
+            .is_some_and(|participant| participant.branch.step_id() == step)
             .then_some(active)
     }
 
@@ -121,7 +122,7 @@ impl BankNode {
         ctx: Ctx<'_, '_>,
     ) {
         let Some(active) = self.saga_at_step(step) else { return };
-        let txn = step.0;
+        let (txn, _) = step;
         let CoordinatorPhase::Executing(index, is_recovered) = active.phase else { return };
         match outcome {
             TransferOutcome::Committed if index + 1 == active.participants.len() => {
@@ -144,7 +145,7 @@ impl BankNode {
 
     pub(super) fn on_compensated(&mut self, step: SagaStepId, ctx: Ctx<'_, '_>) {
         let Some(active) = self.saga_at_step(step) else { return };
-        let txn = step.0;
+        let (txn, _) = step;
         match active.phase {
             CoordinatorPhase::Compensating(0, reason) => self.end_saga(txn, reason, ctx),
             CoordinatorPhase::Compensating(index, reason) => {
@@ -168,7 +169,7 @@ impl BankNode {
         let Some(active) = self.active.get(&txn) else { return };
         match active.phase {
             CoordinatorPhase::Executing(index, false)
-                if active.participants[index].1.legs.iter().all(|leg| leg.delta < 0) =>
+                if active.participants[index].branch.legs.iter().all(|leg| leg.delta < 0) =>
             {
                 self.start_compensation(txn, index, TransferOutcome::Expired, ctx);
             }

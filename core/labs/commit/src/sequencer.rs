@@ -66,10 +66,10 @@ impl BankNode {
     pub(super) fn send_sequenced(&mut self, txn: AttemptId, ctx: Ctx<'_, '_>) {
         let sequenced = self.state.sequenced.get(&txn).cloned();
         let (Some(sequenced), Some(active)) = (sequenced, self.active.get(&txn)) else { return };
-        for (shard, ..) in
-            active.participants.clone().into_iter().filter(|participant| !participant.2)
+        for participant in
+            active.participants.clone().into_iter().filter(|participant| !participant.has_confirmed)
         {
-            self.send(shard, Message::Execute(sequenced.clone()), ctx);
+            self.send(participant.shard, Message::Execute(sequenced.clone()), ctx);
         }
         ctx.set_timer(Timer::CoordinatorTimeout(txn), self.settings.timeout);
     }
@@ -100,9 +100,9 @@ impl BankNode {
         self.report_outcome(txn, commit, ctx);
         let Some(active) = self.active.get_mut(&txn) else { return };
         for participant in &mut active.participants {
-            participant.2 |= participant.0 == from;
+            participant.has_confirmed |= participant.shard == from;
         }
-        if active.participants.iter().all(|participant| participant.2) {
+        if active.participants.iter().all(|participant| participant.has_confirmed) {
             self.active.remove(&txn);
             self.read_results.remove(&txn);
             ctx.cancel_timer(Timer::CoordinatorTimeout(txn));

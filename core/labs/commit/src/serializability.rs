@@ -31,11 +31,18 @@ enum Successor {
     Transfer(AttemptId),
 }
 
+/// The write that created a dependency.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct DependencyOrigin {
+    /// Value of the checker's logical clock.
+    step: u64,
+    txn: AttemptId,
+}
+
 #[derive(Clone, Debug, Default)]
 struct PartialTxn {
     applied_legs: usize,
-    /// Each with the step number and transfer that created the dependency.
-    successors: BTreeMap<Successor, (u64, AttemptId)>,
+    successors: BTreeMap<Successor, DependencyOrigin>,
     /// The first fully applied transfer that depends on this one.
     committed_successor: Option<AttemptId>,
     /// Reported only if this transfer completes.
@@ -118,7 +125,8 @@ impl SerializabilityChecker {
         let (other, account) = lost?;
         let (current, other, account) = (txn_name(txn), txn_name(other), account + 1);
         Some(format!(
-            "{current} went by a balance of account {account} that {other} had replaced (lost update)"
+            "{current} used a balance of account {account} that {other} had overwritten (lost \
+             update)"
         ))
     }
 
@@ -126,13 +134,13 @@ impl SerializabilityChecker {
     fn apply(&mut self, txn: AttemptId, accounts: &[u32], leg_count: usize) -> Option<String> {
         let mut current = self.partials.remove(&txn).unwrap_or_default();
         self.steps += 1;
-        let step = (self.steps, txn);
+        let this_write = DependencyOrigin { step: self.steps, txn };
         for account in accounts {
-            let before = current.successors.insert(Successor::Account(*account), step);
-            if let Some((_, other)) = before.filter(|it| it.1 != txn) {
+            let previous = current.successors.insert(Successor::Account(*account), this_write);
+            if let Some(other) = previous.map(|origin| origin.txn).filter(|other| *other != txn) {
                 let (ours, other, account) = (txn_name(txn), txn_name(other), account + 1);
                 let description =
-                    format!("{ours} came before {other}, and after it on account {account} (G1c)");
+                    format!("{ours} precedes {other}, but follows it on account {account} (G1c)");
                 current.pending_anomaly.get_or_insert(description);
             }
         }
@@ -146,14 +154,14 @@ impl SerializabilityChecker {
             }
             for (successor, origin) in current.successors.iter() {
                 let first = other.successors.entry(*successor).or_insert(*origin);
-                if first.1 != *other_txn {
+                if first.txn != *other_txn {
                     *first = (*origin).min(*first);
                 }
             }
             if is_complete {
                 other.committed_successor.get_or_insert(txn);
             } else {
-                other.successors.insert(Successor::Transfer(txn), step);
+                other.successors.insert(Successor::Transfer(txn), this_write);
             }
         }
         if is_complete {
@@ -169,7 +177,7 @@ impl SerializabilityChecker {
         let mut current = self.partials.remove(&txn)?;
         let dirty = |other| {
             format!(
-                "{} built on a step of {} that was taken back (G1a)",
+                "{} read a step of {} that was later compensated (G1a)",
                 txn_name(other),
                 txn_name(txn)
             )
@@ -181,11 +189,11 @@ impl SerializabilityChecker {
             if current.successors.contains_key(&Successor::Transfer(*other)) {
                 partial.pending_anomaly.get_or_insert_with(|| dirty(*other));
             }
-            partial.successors.retain(|_, origin| origin.1 != txn);
+            partial.successors.retain(|_, origin| origin.txn != txn);
         }
         let is_undone =
             |successor: &Successor| accounts.iter().any(|it| *successor == Successor::Account(*it));
-        current.successors.retain(|successor, origin| origin.1 == txn && !is_undone(successor));
+        current.successors.retain(|successor, origin| origin.txn == txn && !is_undone(successor));
         current.applied_legs = current.applied_legs.saturating_sub(accounts.len());
         if current.applied_legs > 0 {
             self.partials.insert(txn, current);
@@ -228,11 +236,11 @@ mod tests {
                 (SerializabilityChecker::default(), TxnHistory::default());
             for index in 0..remaining.len() as u32 {
                 let client = history.symbols.intern(&format!("c{index}"));
-                let (back, outcome, accesses) = (OPEN, TxnOutcome::Committed, Vec::new());
+                let (outcome, accesses) = (TxnOutcome::Committed, Vec::new());
                 history.transactions.push(Transaction {
                     client,
                     call_time: index,
-                    return_time: back,
+                    return_time: OPEN,
                     outcome,
                     accesses,
                     display_id: index,
@@ -307,7 +315,7 @@ mod tests {
                 });
             }
             let mut versions: [Vec<_>; ACCOUNTS as usize] = Default::default();
-            while sagas.iter().any(|it| !it.1.is_empty()) {
+            while sagas.iter().any(|(_, steps)| !steps.is_empty()) {
                 let txn_index = rng.below(sagas.len() as u64) as usize;
                 let Some((account, is_compensation)) = sagas[txn_index].1.pop() else { continue };
                 let [key, value] = [format!("a{account}"), format!("v{txn_index}")]

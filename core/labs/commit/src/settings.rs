@@ -22,7 +22,7 @@ pub struct BankSettings {
     pub groups: Vec<Vec<NodeId>>,
     /// The node that hosts all clients.
     pub clients: NodeId,
-    /// Initial balance of account 1.
+    /// Initial balance of account 1, which `escrow` and `counters` share among all shards.
     pub stock: i64,
     /// Initial sum of all balances.
     pub total: i64,
@@ -52,7 +52,6 @@ impl BankSettings {
         }
     }
 
-    /// The debited shards.
     #[must_use]
     pub fn payers(&self, legs: &[Leg]) -> Vec<NodeId> {
         let debits: Vec<Leg> = legs.iter().filter(|leg| leg.delta < 0).copied().collect();

@@ -5,7 +5,7 @@ use super::clock::TimestampSource;
 use super::lock_wait::LockPolicy;
 use alloc::format;
 use alloc::string::String;
-use shardlab_base::Time;
+use shardlab_base::{Duration, Time};
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_runtime::lab::CommonConfig;
@@ -14,8 +14,13 @@ pub const MAX_SHARDS: u64 = 32;
 pub const MAX_ACCOUNTS: u64 = 2_000;
 pub const MAX_CLIENTS: u64 = 200;
 const MAX_INITIAL_BALANCE: u64 = 1_000_000;
+const MAX_REPLICAS: u64 = 5;
+const MAX_AUDITORS: u64 = 16;
+const MAX_MIGRATION_CLIENTS: u64 = 16;
+const MAX_SHARDS_PER_TXN: u64 = 16;
+const MIN_TIMEOUT: Duration = Duration::millis(1);
 
-pub(super) const MIGRATION_UNSUPPORTED: &str = "Accounts move under two-phase only.";
+pub(super) const MIGRATION_UNSUPPORTED: &str = "account migration requires `two-phase`";
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Protocol {
@@ -41,26 +46,26 @@ pub enum Protocol {
 pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     (
         Protocol::TwoPhase,
-        ("two-phase", "two-phase commit: all shards vote, and the coordinator's log decides"),
+        ("two-phase", "two-phase commit; all shards vote and the coordinator logs the decision"),
     ),
     (
         Protocol::Percolator,
-        ("percolator", "the record of one shard, the primary, decides; an oracle gives timestamps"),
+        ("percolator", "the primary shard's record is the commit point; an oracle issues timestamps"),
     ),
     (
         Protocol::Parallel,
-        ("parallel", "committed once all shards have promised, and the coordinator has no log"),
+        ("parallel", "parallel commits; committed once all shards have prepared, with no coordinator log"),
     ),
     (
         Protocol::Saga,
         (
             "saga",
-            "one step after the other without locks; if one fails, those before it are undone",
+            "sequential local commits without locks; if one fails, the earlier ones are compensated",
         ),
     ),
     (
         Protocol::Queued,
-        ("queued", "the client has its answer once the money is taken; it arrives later"),
+        ("queued", "a saga that responds after its debits; credits are asynchronous"),
     ),
     (
         Protocol::Calvin,
@@ -69,7 +74,7 @@ pub const PROTOCOLS: &[(Protocol, KeywordDoc)] = &[
     (Protocol::Escrow, ("escrow", "each shard pays from its own share of account 1")),
     (
         Protocol::Counters,
-        ("counters", "each shard counts what it takes from account 1; they reconcile later"),
+        ("counters", "each shard counts its withdrawals from account 1 and reconciles by gossip"),
     ),
 ];
 
@@ -167,42 +172,43 @@ impl Spec {
             matches!(self.protocol, Protocol::TwoPhase | Protocol::Percolator);
         let is_calvin = self.protocol == Protocol::Calvin;
         let is_parallel = self.protocol == Protocol::Parallel;
+        let (node_timeout, _) = common.timeout;
         Some(match self.clock {
             TimestampSource::Hybrid(_) if !supports_timestamps && !is_parallel => {
-                "Hybrid clocks give timestamps to two-phase, percolator and parallel only."
+                "`hybrid` requires `two-phase`, `percolator` or `parallel`"
             }
             TimestampSource::CommitWait(_) if !supports_timestamps => {
-                "A commit wait needs two-phase or percolator."
+                "`commit-wait` requires `two-phase` or `percolator`"
             }
-            TimestampSource::CommitWait(bound) if bound.0 >= common.timeout.0.0 / 4 => {
-                "A commit may wait four times that bound: the timeout must be longer."
+            TimestampSource::CommitWait(bound) if bound.0 >= node_timeout.0 / 4 => {
+                "the timeout must exceed four times the `commit-wait` clock error"
             }
             TimestampSource::Oracle if self.snapshots && is_parallel => {
-                "Parallel commits do not wait for an oracle. For snapshot reads give them clocks: hybrid 5ms."
+                "`parallel` has no timestamp oracle; use `hybrid 5ms` for snapshot reads"
             }
             TimestampSource::Oracle if self.snapshots && !supports_timestamps && !is_calvin => {
-                "Snapshot reads need two-phase, percolator, parallel or calvin."
+                "`snapshot-reads` requires `two-phase`, `percolator`, `parallel` or `calvin`"
             }
             _ if self.locking != LockPolicy::NoWait && self.protocol != Protocol::TwoPhase => {
-                "How to wait for locks is a choice of two-phase only."
+                "`lock-wait` and `lock-order` require `two-phase`"
             }
             _ if self.movers > 0 && self.protocol != Protocol::TwoPhase => MIGRATION_UNSUPPORTED,
             _ if self.client_coordinates
                 && (self.first_shard_coordinates || self.protocol.has_shares()) =>
             {
-                "Here a shard coordinates already."
+                "`client-coordinated` cannot be combined with `shard-coordinated`, `escrow` or `counters`"
             }
             _ if self.shards_per_txn == 1 && self.accounts < 2 * self.shards => {
-                "A transfer within one shard needs two accounts on each."
+                "`across 1` requires at least two accounts per shard"
             }
-            _ if is_calvin && !self.has_coordinator() => "Calvin has one sequencer for all shards.",
+            _ if is_calvin && !self.has_coordinator() => "`calvin` requires a dedicated sequencer; remove `shard-coordinated` or `client-coordinated`",
             _ => return None,
         })
     }
 
     /// Returns false if the next option is not about timestamps, locking or `stock`.
     fn parse_concurrency_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
-        const BOUND: &str = "the largest error of a clock";
+        const BOUND: &str = "a maximum clock error";
         if reader.accept("snapshot-reads") {
             self.snapshots = true;
         } else if reader.accept("hybrid") {
@@ -214,7 +220,7 @@ impl Spec {
         } else if reader.accept("lock-order") {
             self.locking = LockPolicy::Ordered;
         } else if reader.accept("stock") {
-            self.stock = Some(reader.count("what account 1 has", 0, MAX_INITIAL_BALANCE)? as i64);
+            self.stock = Some(reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64);
         } else {
             return Ok(false);
         }
@@ -237,7 +243,10 @@ impl Spec {
                     .windows(2)
                     .any(|it| (it[0].raw, it[1].raw) == (previous, ","))
             {
-                reader.warn(format!("A bank has one protocol: {next_word} replaces {previous}. To compare them, write a line for each."));
+                reader.warn(format!(
+                    "`{next_word}` overrides `{previous}`; declare one bank per protocol to \
+                     compare them"
+                ));
             }
             self.protocol = *protocol;
             return Ok(());
@@ -245,61 +254,59 @@ impl Spec {
         if self.parse_concurrency_option(reader)? {
             return Ok(());
         }
-        if reader.accept("at-first") {
+        // The second spelling is a legacy alias.
+        if reader.accept("shard-coordinated") || reader.accept("at-first") {
             self.first_shard_coordinates = true;
             return Ok(());
         }
-        if reader.accept("at-client") {
+        // The second spelling is a legacy alias.
+        if reader.accept("client-coordinated") || reader.accept("at-client") {
             self.client_coordinates = true;
             return Ok(());
         }
         if reader.accept("until") {
-            self.until = Time(reader.duration("when clients begin with nothing more")?.0);
+            self.until = Time(reader.duration("a workload end time")?.0);
             return Ok(());
         }
         if reader.accept("across") {
             self.shards_per_txn =
-                reader.count("how many shards a transfer is about", 1, 16)? as u32;
+                reader.count("a shard count", 1, MAX_SHARDS_PER_TXN)? as u32;
             return Ok(());
         }
         if common.parse_timeout(reader)? {
-            if common.timeout.0.0 < 1_000 {
-                return reader.fail(String::from("A node waits for at least 1ms."));
+            let (node_timeout, _) = common.timeout;
+            if node_timeout < MIN_TIMEOUT {
+                return reader.fail(String::from("the timeout must be at least 1ms"));
             }
             return Ok(());
         }
         let noun = reader.peek_second().map_or("", |token| token.raw);
         match noun {
             "shard" | "shards" => {
-                self.shards = reader.count("how many shards there are", 2, MAX_SHARDS)? as u32;
+                self.shards = reader.count("a shard count", 2, MAX_SHARDS)? as u32;
             }
             "replica" | "replicas" => {
-                self.replicas = reader.count("how many replicas a group has", 1, 5)? as u32;
+                self.replicas = reader.count("a replica count", 1, MAX_REPLICAS)? as u32;
             }
             "auditor" | "auditors" => {
-                self.auditors = reader.count("how many auditors there are", 1, 16)? as u32;
+                self.auditors = reader.count("an auditor count", 1, MAX_AUDITORS)? as u32;
             }
             "mover" | "movers" => {
-                self.movers = reader.count("how many clients move accounts", 1, 16)? as u32;
+                self.movers = reader.count("a migration client count", 1, MAX_MIGRATION_CLIENTS)? as u32;
             }
             "client" | "clients" => {
-                self.clients = reader.count("how many clients there are", 1, MAX_CLIENTS)? as u32;
+                self.clients = reader.count("a client count", 1, MAX_CLIENTS)? as u32;
             }
             "account" | "accounts" => {
-                let accounts = reader.count("how many accounts there are", 2, MAX_ACCOUNTS)?;
+                let accounts = reader.count("an account count", 2, MAX_ACCOUNTS)?;
                 self.accounts = accounts as u32;
                 reader.next_token();
                 if reader.accept("=") {
-                    self.balance = reader.count("what each has", 0, MAX_INITIAL_BALANCE)? as i64;
+                    self.balance = reader.count("an initial balance", 0, MAX_INITIAL_BALANCE)? as i64;
                 }
                 return Ok(());
             }
-            _ => {
-                reader.next_token();
-                return reader.fail(format!(
-                    "\"{next_word}\" is no option here: 3 shards, 12 accounts = 100, 4 clients, two-phase."
-                ));
-            }
+            _ => return reader.expected_next("an option such as `3 shards` or `two-phase`"),
         }
         reader.next_token();
         Ok(())

@@ -50,61 +50,49 @@ fn lane(
     now: Time,
     nodes: &NodeTable,
 ) -> ParticipantLane {
-    let node_steps = || timeline.steps.iter().filter(|step| step.2 == node);
+    let node_steps = || timeline.steps.iter().filter(|step| step.node == node);
     let time_of = |predicate: fn(&BankEventKind) -> bool| {
-        node_steps().rfind(|step| predicate(&step.3)).map(|step| step.0.since(start))
+        node_steps().rfind(|step| predicate(&step.kind)).map(|step| step.at.since(start))
     };
     let prepared = time_of(|kind| matches!(kind, BankEventKind::Prepared));
     let applied = time_of(|kind| matches!(kind, BankEventKind::Applied(..)));
     let aborted = time_of(|kind| matches!(kind, BankEventKind::Aborted));
     let compensated = time_of(|kind| matches!(kind, BankEventKind::Compensated(..)));
     let was_in_doubt = time_of(|kind| matches!(kind, BankEventKind::InDoubt)).is_some();
-    let rejection = node_steps().find_map(|step| match step.3 {
+    let rejection = node_steps().find_map(|step| match step.kind {
         BankEventKind::Rejected(reason) => Some(reason),
         _ => None,
     });
     let taken_over = time_of(|kind| matches!(kind, BankEventKind::BecameLeader(_)));
-    let holder = node_steps().rev().find_map(|step| match step.3 {
+    let holder = node_steps().rev().find_map(|step| match step.kind {
         BankEventKind::LockWait(holder) => Some(holder),
         _ => None,
     });
     let is_sequenced =
-        timeline.steps.iter().any(|step| matches!(step.3, BankEventKind::Sequenced(_)));
+        timeline.steps.iter().any(|step| matches!(step.kind, BankEventKind::Sequenced(_)));
     let until = applied.or(aborted).or(taken_over).unwrap_or_else(|| now.since(start));
     let locked = prepared.map(|from| (from, until));
     let locked_for = locked.map(|(from, until)| Duration(until.0.saturating_sub(from.0)));
     let summary = match (rejection, locked_for) {
-        (Some(TransferOutcome::Conflict), _) => {
-            String::from("no: an account was locked, or had changed")
-        }
-        (Some(TransferOutcome::InsufficientFunds), _) => {
-            String::from("no: there was not enough money")
-        }
-        (Some(TransferOutcome::AccountMissing), _) => {
-            String::from("no: it knew nothing of an account")
-        }
-        (Some(TransferOutcome::AccountMoved), _) => {
-            String::from("no: an account had gone to another shard")
-        }
-        (Some(_), _) => String::from("no: it came too late"),
-        (None, Some(Duration::ZERO)) if applied.is_some() => String::from("done in its turn"),
+        (Some(reason), _) => format!("voted {}", display::vote(reason)),
+        (None, Some(Duration::ZERO)) if applied.is_some() => String::from("applied in sequence order"),
         (None, Some(locked_for)) if applied.is_some() => {
-            format!("yes; locked for {locked_for}, then done")
+            format!("voted yes; locked for {locked_for}, then committed")
         }
         (None, Some(locked_for)) if aborted.is_some() => {
-            format!("yes; locked for {locked_for}, then given up")
+            format!("voted yes; locked for {locked_for}, then aborted")
         }
-        (None, Some(_)) if taken_over.is_some() => String::from("yes; a new leader found it ended"),
+        (None, Some(_)) if taken_over.is_some() => String::from("voted yes; resolved during failover"),
         (None, Some(locked_for)) if was_in_doubt => {
-            format!("yes; in doubt, locked for {locked_for} so far")
+            format!("voted yes; in doubt, locked for {locked_for} so far")
         }
-        (None, Some(locked_for)) => format!("yes; locked for {locked_for} so far"),
-        (None, None) if compensated.is_some() => String::from("done, then undone"),
-        (None, None) if applied.is_some() => String::from("done, without a lock"),
-        (None, None) if is_sequenced => String::from("ordered, and not run yet"),
+        (None, Some(locked_for)) => format!("voted yes; locked for {locked_for} so far"),
+        (None, None) if compensated.is_some() => String::from("applied, then compensated"),
+        (None, None) if applied.is_some() => String::from("applied without locking"),
+        (None, None) if is_sequenced => String::from("sequenced, not yet executed"),
         (None, None) => match holder {
-            Some(holder) => format!("in line behind {}", display::txn_name(holder)),
-            None => String::from("not asked yet"),
+            Some(holder) => format!("waiting for a lock held by {}", display::txn_name(holder)),
+            None => String::from("no request received yet"),
         },
     };
     ParticipantLane {
@@ -124,8 +112,8 @@ impl TransferView {
         now: Time,
         nodes: &NodeTable,
     ) -> Self {
-        let start = timeline.steps.first().map_or(now, |step| step.0);
-        let ended = timeline.steps.iter().find_map(|step| match step.3 {
+        let start = timeline.steps.first().map_or(now, |step| step.at);
+        let ended = timeline.steps.iter().find_map(|step| match step.kind {
             BankEventKind::Completed(end, duration) => Some((end, duration)),
             _ => None,
         });
@@ -136,21 +124,18 @@ impl TransferView {
             Some(_) => TransferStatus::Aborted,
         };
         let summary = match ended {
-            None => String::from("on its way"),
-            Some((TransferOutcome::Committed, duration)) => {
-                format!("{} after {duration}", display::outcome(TransferOutcome::Committed))
-            }
-            Some((end, duration)) => format!("{} (after {duration})", display::outcome(end)),
+            None => String::from("in flight"),
+            Some((outcome, duration)) => format!("{} after {duration}", display::outcome(outcome)),
         };
         let decided =
-            timeline.steps.iter().find(|step| matches!(step.3, BankEventKind::Decided(_)));
+            timeline.steps.iter().find(|step| matches!(step.kind, BankEventKind::Decided(_)));
         let lanes: Vec<ParticipantLane> =
             shards.iter().map(|shard| lane(timeline, *shard, start, now, nodes)).collect();
         let is_open = |lane: &ParticipantLane| {
             lane.locked.is_some_and(|(_, until)| until == now.since(start))
                 && lane.applied_at.is_none()
         };
-        let last = timeline.steps.last().map_or(now, |step| step.0);
+        let last = timeline.steps.last().map_or(now, |step| step.at);
         let end =
             if lanes.iter().any(is_open) || state == TransferStatus::InFlight { now } else { last };
         Self {
@@ -159,7 +144,7 @@ impl TransferView {
             state,
             summary,
             duration: end.since(start),
-            decided: decided.map(|step| step.0.since(start)),
+            decided: decided.map(|step| step.at.since(start)),
             lanes,
         }
     }
@@ -173,8 +158,8 @@ impl BankView {
         let in_doubt = accounts().filter(|account| account.in_doubt).count();
         let imbalance = match self.observed_total - self.total {
             0 => String::new(),
-            more if more > 0 => format!(" Whoever adds them up now finds {more} too much."),
-            less => format!(" Whoever adds them up now misses {}.", -less),
+            more if more > 0 => format!(" The observed total is {more} too high."),
+            less => format!(" The observed total is {} too low.", -less),
         };
         let lock_summary = match (locked, in_doubt) {
             (0, _) => String::from("No account is locked."),
@@ -184,10 +169,10 @@ impl BankView {
         match (&self.deadlock, self.stock) {
             (Some([one, other]), _) => format!("Deadlock: {one} and {other} wait for each other."),
             (_, Some((left, 0))) => {
-                format!("Account 1 has {left} in all, as every shard knows.{imbalance}")
+                format!("Account 1 holds {left}; all shards agree.{imbalance}")
             }
             (_, Some((left, drift))) => {
-                format!("Account 1 has {left} in all; a shard believes in {drift} more.{imbalance}")
+                format!("Account 1 holds {left}; a shard overestimates it by {drift}.{imbalance}")
             }
             (None, None) => format!("{lock_summary}{imbalance}"),
         }

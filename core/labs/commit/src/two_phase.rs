@@ -38,7 +38,7 @@ impl BankNode {
     pub(super) fn commit(&mut self, txn: AttemptId, timestamp: u64, ctx: Ctx<'_, '_>) {
         let Some(active) = self.active.remove(&txn) else { return };
         let shards: Rc<[NodeId]> =
-            active.participants.iter().map(|participant| participant.0).collect();
+            active.participants.iter().map(|participant| participant.shard).collect();
         let reply_before_logging = self.has_bug(Bug::CommitUnlogged);
         if reply_before_logging {
             self.broadcast_commit(txn, timestamp, active.client, &shards, ctx);
@@ -82,7 +82,7 @@ impl BankNode {
         if self.active.contains_key(&txn) {
             return;
         }
-        let timestamp = self.state.unacked_commits.get(&txn).map(|commit| commit.1);
+        let timestamp = self.state.unacked_commits.get(&txn).map(|(_, commit_ts)| *commit_ts);
         // The commit record may not be durable yet.
         ctx.fence();
         self.send(from, Message::Decision(txn, timestamp.is_some(), timestamp.unwrap_or(0)), ctx);

@@ -93,21 +93,24 @@ pub struct DurableState {
 
 /// A log sequence number (LSN) and its record.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct WalEntry(pub u64, pub WalRecord);
+pub struct WalEntry {
+    pub lsn: u64,
+    pub record: WalRecord,
+}
 
 /// A leader writes each LSN once, so within a Raft term the LSN identifies the record.
 impl Hash for WalEntry {
     fn hash<H: Hasher>(&self, state: &mut H) {
-        state.write_u64(self.0);
+        state.write_u64(self.lsn);
     }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WalRecord {
     Prepared(PreparedTxn),
-    /// A participant committed: the timestamp, and whether to keep the outcome for queries.
+    /// A participant committed. `keep_outcome` retains the outcome for queries by other nodes.
     Committed(AttemptId, u64, bool),
-    /// A participant aborted, or will never prepare. The flag keeps the outcome for queries.
+    /// A participant aborted, or will never prepare.
     Aborted(AttemptId, bool),
     StepApplied(Rc<TxnBranch>),
     /// A saga step was compensated, or barred from ever running.
@@ -115,7 +118,7 @@ pub enum WalRecord {
     /// The coordinator's commit point: participants and commit timestamp.
     CommitDecision(AttemptId, Rc<(Rc<[NodeId]>, u64)>),
     SagaStarted(NodeId, Rc<Transfer>),
-    /// The first step to compensate, and the reason.
+    /// A saga failed; compensation runs backward from `step_index`.
     SagaAborted(AttemptId, usize, TransferOutcome),
     /// The coordinator's end record, after which it forgets the transfer.
     Ended(AttemptId),
@@ -138,7 +141,7 @@ impl WalRecord {
             Self::Prepared(prepared) => prepared.branch.legs.len(),
             Self::StepApplied(branch) | Self::StepCompensated(branch) => branch.legs.len(),
             Self::SagaStarted(_, transfer) | Self::Withdrawn(transfer) => transfer.legs.len(),
-            Self::Sequenced(it) | Self::Queued(it) => it.transfer.legs.len(),
+            Self::Sequenced(sequenced) | Self::Queued(sequenced) => sequenced.transfer.legs.len(),
             Self::CommitDecision(_, commit) => commit.0.len(),
             Self::Batch(all) => return all.iter().map(Self::bytes).sum(),
             Self::Committed(..)
@@ -155,7 +158,7 @@ impl WalRecord {
 impl DurableState {
     /// Applies an entry if it has the next LSN. A crash can leave gaps; entries after a gap are
     /// ignored because they may depend on the lost ones.
-    pub fn replay(&mut self, WalEntry(lsn, record): &WalEntry) {
+    pub fn replay(&mut self, WalEntry { lsn, record }: &WalEntry) {
         if *lsn == self.next_lsn {
             self.next_lsn += 1;
             self.apply(record);
@@ -187,13 +190,13 @@ impl DurableState {
             }
             WalRecord::StepApplied(branch) => {
                 self.apply_legs(&branch.legs, 1, 0);
-                self.step_status(branch, SagaStepStatus::Applied);
+                self.set_step_status(branch, SagaStepStatus::Applied);
             }
             WalRecord::StepCompensated(branch) => {
                 if self.saga_steps.contains_key(&branch.step_id()) {
                     self.apply_legs(&branch.legs, -1, 0);
                 }
-                self.step_status(branch, SagaStepStatus::Compensated);
+                self.set_step_status(branch, SagaStepStatus::Compensated);
             }
             WalRecord::CommitDecision(txn, commit) => {
                 self.try_begin(*txn);
@@ -264,7 +267,7 @@ impl DurableState {
         is_new
     }
 
-    fn step_status(&mut self, branch: &TxnBranch, step_status: SagaStepStatus) {
+    fn set_step_status(&mut self, branch: &TxnBranch, step_status: SagaStepStatus) {
         for leg in &*branch.legs {
             self.saga_steps.insert((branch.txn, leg.account), step_status);
         }

@@ -1,6 +1,7 @@
-//! This lab has no planted bugs.
+//! Planted bugs: deliberate defects that a scenario can enable. This lab has none.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Bug {}
 
+/// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[];

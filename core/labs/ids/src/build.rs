@@ -20,7 +20,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     events: keywords::EVENTS,
     examples: keywords::EXAMPLES,
     suggested_expectation: keywords::SUGGESTED_EXPECTATION,
-    plural: "makers of ids",
+    plural: "ID generators",
     max_clusters: 8,
     holds_keys: false,
     has_clients: false,
@@ -58,7 +58,7 @@ impl Setup for Spec {
     ) -> ParseResult<()> {
         let requested: u64 = others.map(|other| u64::from(other.count)).sum();
         if requested + u64::from(self.count) > MAX_IDS {
-            return reader.fail(format!("A scenario asks for at most {MAX_IDS} ids in all."));
+            return reader.fail(format!("a scenario may request at most {MAX_IDS} IDs in total"));
         }
         Ok(())
     }
@@ -74,7 +74,7 @@ impl Setup for Spec {
 
     fn chapters() -> Vec<ReferenceSection> {
         let line = |(word, _)| format!("ids      a: {word}, 3 nodes, 1000/s each, 10000 ids");
-        Vec::from([ReferenceSection::new("Makers of ids", &spec::kinds(), line)])
+        Vec::from([ReferenceSection::new("ID schemes", &spec::kinds(), line)])
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) {

@@ -15,7 +15,7 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Next => "the next operation",
+        Timer::Next => "next ID batch",
     }
 }
 
@@ -29,25 +29,25 @@ pub fn event(event: &GeneratorEvent, _: &NodeTable) -> EventDescription {
     match event {
         GeneratorEvent::Generated(batch) => {
             let text = match batch.ids.as_slice() {
-                [] => format!("made no id: {} refused, {} wait", batch.rejected, batch.waits),
-                [id] => format!("made {}", batch.kind.format(*id)),
+                [] => format!("generated no IDs: {} rejected, {} deferred", batch.rejected, batch.waits),
+                [id] => format!("generated {}", batch.kind.format(*id)),
                 [first, .., last] => format!(
-                    "made {} ids, {} to {}",
+                    "generated {} IDs, {} to {}",
                     batch.ids.len(),
                     batch.kind.format(*first),
                     batch.kind.format(*last)
                 ),
             };
-            EventDescription::new(TimelineLane::Network, "made", text)
+            EventDescription::new(TimelineLane::Network, "generated", text)
         }
         GeneratorEvent::Stalled(stall) => {
             let (kind, text) = match stall {
                 StallReason::SequenceExhausted => {
-                    ("exhausted", "has given every id of this millisecond")
+                    ("exhausted", "sequence exhausted for this millisecond")
                 }
-                StallReason::WaitingForClock => ("waiting", "its clock went back: it waits"),
-                StallReason::ClockRegressed => ("refuses", "its clock went back: it refuses"),
-                StallReason::FieldOverflow => ("refuses", "this kind of id has no room for it"),
+                StallReason::WaitingForClock => ("waiting", "clock moved backwards; deferring requests"),
+                StallReason::ClockRegressed => ("id-rejected", "clock moved backwards; rejecting requests"),
+                StallReason::FieldOverflow => ("id-rejected", "ID field overflow; rejecting requests"),
             };
             EventDescription::new(TimelineLane::Protocol, kind, String::from(text))
         }
@@ -60,7 +60,7 @@ pub fn trigger(event: &GeneratorEvent, node: NodeId) -> Option<(&'static str, No
     match event {
         GeneratorEvent::Stalled(StallReason::SequenceExhausted) => Some(("exhausted", node)),
         GeneratorEvent::Stalled(StallReason::ClockRegressed | StallReason::FieldOverflow) => {
-            Some(("refuses", node))
+            Some(("id-rejected", node))
         }
         GeneratorEvent::Stalled(StallReason::WaitingForClock) => Some(("waiting", node)),
         GeneratorEvent::Generated(_) => None,

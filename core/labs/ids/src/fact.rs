@@ -16,12 +16,12 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
     let (issued, waiting, last) = process.progress();
     let mut lines = alloc::vec![
-        line("Makes", String::from(process.kind().name())),
-        line("Has made", pluralize(issued, "id")),
-        line("Put off", waiting.to_string()),
+        line("Scheme", String::from(process.kind().name())),
+        line("Issued", pluralize(issued, "id")),
+        line("Deferred requests", waiting.to_string()),
     ];
     if let Some(id) = last {
-        lines.push(line("The last one", process.kind().format(id)));
+        lines.push(line("Last ID", process.kind().format(id)));
     }
     lines
 }
@@ -31,7 +31,7 @@ pub fn describe_disk(
     _: &<Process as Machine>::Config,
     issued: &<Process as Machine>::Durable,
 ) -> Option<String> {
-    Some(format!("{} given", pluralize(*issued, "id")))
+    Some(format!("{} issued", pluralize(*issued, "id")))
 }
 
 /// A cluster of generators and the B-tree index that receives their IDs.

@@ -31,6 +31,10 @@ pub struct GeneratorConfig {
 pub const START_UNIX_MILLIS: u64 = 1_767_225_600_000;
 
 const MIN_INTERVAL: Duration = Duration::millis(1);
+/// Caps the tick interval at about 35 years, so that time arithmetic cannot overflow.
+const MAX_INTERVAL_MICROS: u128 = 1 << 50;
+/// One request, in the unit of a rate (millionths per second) multiplied by microseconds.
+const UNITS_PER_REQUEST: u128 = 1_000_000_000_000;
 
 #[derive(Clone, Debug)]
 pub struct GeneratorNode {
@@ -66,7 +70,7 @@ impl GeneratorNode {
     fn start(config: &Rc<GeneratorConfig>, issued: u32, ctx: &mut Context<'_, Self>) -> Self {
         let rate = u128::from(config.rate.max(1));
         let interval =
-            Duration((1_000_000_000_000 / rate).clamp(MIN_INTERVAL.0.into(), 1 << 50) as u64);
+            Duration((UNITS_PER_REQUEST / rate).clamp(MIN_INTERVAL.0.into(), MAX_INTERVAL_MICROS) as u64);
         let generator =
             IdGenerator::new(config.kind, u64::from(config.worker_id), config.on_clock_regression);
         let node = Self {
@@ -109,10 +113,10 @@ impl GeneratorNode {
     fn generate_batch(&mut self, ctx: &mut Context<'_, Self>) {
         let due = u128::from(self.fractional_request)
             + u128::from(self.config.rate) * u128::from(self.interval.0);
-        let new_requests = (due / 1_000_000_000_000)
+        let new_requests = (due / UNITS_PER_REQUEST)
             .min(u128::from(self.config.count.saturating_sub(self.requested)))
             as u32;
-        self.fractional_request = (due % 1_000_000_000_000) as u64;
+        self.fractional_request = (due % UNITS_PER_REQUEST) as u64;
         self.requested += new_requests;
         let mut batch = IdBatch::new(&self.config);
         let (mut remaining, mut stall) = (self.waiting + new_requests, None);

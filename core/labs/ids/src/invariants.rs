@@ -1,7 +1,6 @@
 //! The uniqueness invariant. It needs no monitor, because the metrics already index every ID.
 
 use crate::Process;
-use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::NodeTable;
@@ -36,7 +35,7 @@ impl Invariant<Process> for IdInvariant {
 
     fn vacuous_reason(self, input: IdCheckInput<'_>) -> Option<&'static str> {
         match self {
-            Self::Unique => (input.metrics.generated < 2).then_some("no two ids were made"),
+            Self::Unique => (input.metrics.generated < 2).then_some("fewer than two IDs were generated"),
         }
     }
 
@@ -44,7 +43,7 @@ impl Invariant<Process> for IdInvariant {
         match self {
             Self::Unique => {
                 let collisions: u64 = clusters.iter().map(|input| input.metrics.collisions).sum();
-                format!("{} made twice", pluralize(collisions, "id"))
+                pluralize(collisions, "duplicate ID")
             }
         }
     }

@@ -2,34 +2,34 @@
 
 use shardlab_base::text::KeywordDoc;
 
-pub const STATEMENTS: &[KeywordDoc] = &[("ids", "nodes that make unique ids")];
+pub const STATEMENTS: &[KeywordDoc] = &[("ids", "a cluster of unique ID generators")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("ids", "ids      a: snowflake, 3 nodes, 1000/s each, 10000 ids")];
 
 /// Triggers for `when`.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("exhausted", "a node has given all ids of a millisecond"),
-    ("refuses", "a node makes no id, as its clock went back"),
-    ("waiting", "a node waits for its clock to catch up before it makes ids"),
+    ("exhausted", "a node exhausts its sequence numbers for the current millisecond"),
+    ("id-rejected", "a node rejects requests because its clock moved backwards or an ID field overflowed"),
+    ("waiting", "a node defers requests until its clock catches up"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("ids", "ids made"),
-    ("collisions", "ids that had been made before"),
-    ("out-of-order", "ids below one that was made before"),
-    ("refused", "asks for an id that were refused"),
-    ("waits", "asks for an id that had to wait"),
-    ("traceable", "the share of ids whose bits name the node that made them"),
-    ("time-error", "how far the time in an id was from the true time, at most"),
-    ("leaves-touched", "leaves of an index that a thousand new ids touch, in the mean"),
-    ("splits", "leaves of the index that were split"),
-    ("fill", "how full the leaves of the index are"),
-    ("at-the-end", "the share of new ids that went into the last leaf of the index"),
+    ("ids", "IDs generated"),
+    ("collisions", "duplicate IDs generated"),
+    ("out-of-order", "IDs smaller than a previously generated ID"),
+    ("refused", "ID requests rejected"),
+    ("waits", "ID requests deferred"),
+    ("traceable", "fraction of IDs that encode the node that generated them"),
+    ("time-error", "maximum difference between an ID's timestamp and true time"),
+    ("leaves-touched", "mean number of index leaf pages touched per 1,000 inserts"),
+    ("splits", "index leaf page splits"),
+    ("fill", "fill factor of the index leaf pages"),
+    ("rightmost-inserts", "fraction of inserts into the rightmost index leaf page"),
 ];
 
 pub const DURATION_METRICS: &[&str] = &["time-error"];
 
-pub const INVARIANTS: &[KeywordDoc] = &[("unique", "no id is made twice")];
+pub const INVARIANTS: &[KeywordDoc] = &[("unique", "no ID is generated twice")];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect unique";

@@ -28,7 +28,7 @@ pub enum Request {}
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[repr(u8)]
 pub enum Timer {
-    /// The next batch is due.
+    /// The next batch is due. The discriminant is part of the trace hash and must not change.
     Next = 3,
 }
 
@@ -38,9 +38,10 @@ pub enum GeneratorEvent {
     Stalled(StallReason),
 }
 
+// Implements `Hash` with fixed variant tags, which keeps trace hashes stable.
 tagged!(GeneratorEvent {
-    18 Generated(a),
-    19 Stalled(a),
+    18 Generated(batch),
+    19 Stalled(reason),
 });
 
 /// The result of one tick.
@@ -48,6 +49,7 @@ tagged!(GeneratorEvent {
 pub struct IdBatch {
     pub kind: IdScheme,
     pub worker_id: u32,
+    /// Entries per page of the model index that receives the IDs.
     pub page_capacity: u32,
     /// In generation order.
     pub ids: Vec<u128>,

@@ -2,6 +2,7 @@
 
 use super::generator::unix_millis;
 use super::message::{GeneratorEvent, IdBatch};
+use super::spec::DEFAULT_PAGE_CAPACITY;
 use alloc::collections::BTreeMap;
 use shardlab_base::number::{Number, fraction_millionths};
 use shardlab_base::{NodeId, Time};
@@ -44,7 +45,7 @@ impl Default for IdMetrics {
             waits: 0,
             traceable: 0,
             max_time_error_millis: 0,
-            leaves: LeafPages::new(100),
+            leaves: LeafPages::new(DEFAULT_PAGE_CAPACITY as usize),
             largest: 0,
             generated_by_node: BTreeMap::new(),
             kind: None,
@@ -112,7 +113,7 @@ impl MetricsCollector for IdMetrics {
             "splits" => Number::count(sum(|m| m.leaves.splits())),
             "leaves-touched" => Number::ratio(max_of(|m| m.leaves.touched_per_window()) as i64),
             "fill" => Number::share(min_of(|m| m.leaves.fill_ppm()) as i64),
-            "at-the-end" => Number::share(min_of(|m| m.leaves.rightmost_ppm()) as i64),
+            "rightmost-inserts" => Number::share(min_of(|m| m.leaves.rightmost_ppm()) as i64),
             _ => return None,
         })
     }

@@ -1,4 +1,4 @@
-//! Read-cost attribution. This lab sends no messages.
+//! Attributes network messages to the client reads that caused them. This lab sends no messages.
 
 use super::{GeneratorEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

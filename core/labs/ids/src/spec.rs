@@ -2,17 +2,17 @@
 
 use super::generator::GeneratorConfig;
 use alloc::format;
-use alloc::string::String;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::Unit;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_ids::{ClockRegressionPolicy, IdScheme};
 use shardlab_runtime::lab::MAX_NODES;
 
-/// Per scenario. Bounded because every checkpoint holds the index.
+/// Limit per scenario, because every simulation checkpoint stores an index of all IDs.
 pub const MAX_IDS: u64 = 100_000;
 const MAX_RATE: u64 = 10_000_000;
 const MAX_PAGE_CAPACITY: u64 = 10_000;
+pub(crate) const DEFAULT_PAGE_CAPACITY: u32 = 100;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
@@ -43,19 +43,19 @@ impl Spec {
         let kind = match reader.next_token() {
             Some(token) => match IdScheme::from_name(token.raw) {
                 Some(kind) => kind,
-                None => return reader.unknown("kind of id", token, &kinds()),
+                None => return reader.unknown("ID scheme", token, &kinds()),
             },
             None => {
                 let kinds = kinds().map(|(kind, _)| kind).join(", ");
-                return reader.fail(format!("Which kind? There are: {kinds}."));
+                return reader.expected_next(&format!("an ID scheme ({kinds})"));
             }
         };
         let mut spec = Self {
             kind,
             nodes: 1,
-            rate: 1_000_000_000,
+            rate: 1_000_000_000, // 1000/s
             count: 10_000,
-            page_capacity: 100,
+            page_capacity: DEFAULT_PAGE_CAPACITY,
             on_clock_regression: ClockRegressionPolicy::Refuse,
         };
         while reader.accept(",") {
@@ -70,29 +70,27 @@ impl Spec {
                 reader.next_token();
                 reader.accept("of");
                 self.page_capacity =
-                    reader.count("entries on a page of the index", 2, MAX_PAGE_CAPACITY)? as u32;
+                    reader.count("a page capacity", 2, MAX_PAGE_CAPACITY)? as u32;
             }
             "backwards" => {
                 reader.next_token();
                 let Some(token) = reader.next_token() else {
-                    return reader
-                        .fail(String::from("Refuse, wait or trust? Such as: backwards wait"));
+                    return reader.expected_next("one of `refuse`, `wait`, `trust`");
                 };
                 match ClockRegressionPolicy::ALL.iter().find(|(_, word, _)| *word == token.raw) {
                     Some((policy, ..)) => self.on_clock_regression = *policy,
-                    None => return reader.unknown("way", token, &regression_policies()),
+                    None => return reader.unknown("clock regression policy", token, &regression_policies()),
                 }
             }
             word if word.ends_with("/s") => {
-                self.rate = reader.amount("how many a second, such as 1000/s", Unit::Rate)?;
+                self.rate = reader.amount("a rate such as `1000/s`", Unit::Rate)?;
                 if self.rate == 0 || self.rate > MAX_RATE * 1_000_000 {
-                    return reader
-                        .fail(format!("A rate is more than 0/s and at most {MAX_RATE}/s."));
+                    return reader.expected(&format!("a rate above 0/s and at most {MAX_RATE}/s"));
                 }
                 reader.accept("each");
             }
             _ => {
-                let count = reader.count("a number of nodes or ids", 1, MAX_IDS)?;
+                let count = reader.count("a node or ID count", 1, MAX_IDS)?;
                 let noun = reader.peek_text();
                 reader.next_token();
                 match noun {
@@ -100,14 +98,11 @@ impl Spec {
                         self.nodes = count as u32;
                     }
                     "nodes" | "node" | "shards" | "shard" => {
-                        return reader.fail(format!("There can be 1 to {MAX_NODES} nodes."));
+                        return reader.fail(format!("expected a node count from 1 to {MAX_NODES}, found `{count}`"));
                     }
                     "ids" | "id" => self.count = count as u32,
-                    other => {
-                        return reader.fail(format!(
-                            "\"{other}\" is not one of: nodes, /s each, ids, pages, backwards."
-                        ));
-                    }
+                    "" => return reader.expected_next("`nodes` or `ids`"),
+                    _ => return reader.expected("`nodes` or `ids`"),
                 }
             }
         }
@@ -131,6 +126,7 @@ impl Spec {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use alloc::string::String;
     use alloc::vec::Vec;
 
     fn parse(text: &str) -> Result<Spec, String> {
@@ -142,8 +138,8 @@ mod tests {
 
     #[test]
     fn only_known_schemes_parse() {
-        let error = parse("snowflak, 3 nodes").expect_err("no such kind");
-        assert!(error.contains("There is no kind of id \"snowflak\""), "{error}");
+        let error = parse("snowflak, 3 nodes").expect_err("misspelled scheme should be rejected");
+        assert!(error.contains("unknown ID scheme `snowflak`"), "{error}");
         for kind in IdScheme::ALL {
             assert_eq!(parse(kind.name()).map(|spec| spec.kind), Ok(kind));
         }
@@ -152,7 +148,7 @@ mod tests {
     #[test]
     fn parses_options() {
         let text = "snowflake, 3 nodes, 500/s each, 9000 ids, pages of 64, backwards wait";
-        let a = parse(text).expect("it reads");
+        let a = parse(text).expect("options should parse");
         assert_eq!((a.kind, a.nodes), (IdScheme::Snowflake, 3));
         assert_eq!((a.rate, a.count, a.page_capacity), (500_000_000, 9_000, 64));
         assert_eq!(a.on_clock_regression, ClockRegressionPolicy::Wait);
@@ -161,7 +157,7 @@ mod tests {
 
     #[test]
     fn count_is_split_across_nodes() {
-        let spec = parse("ulid, 3 nodes, 1000 ids, 5/s each, backwards wait").expect("it reads");
+        let spec = parse("ulid, 3 nodes, 1000 ids, 5/s each, backwards wait").expect("options should parse");
         let built: Vec<GeneratorConfig> =
             (1..=3).map(|worker_id| spec.node_config(worker_id)).collect();
         let counts: Vec<u32> = built.iter().map(|config| config.count).collect();

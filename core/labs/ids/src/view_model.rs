@@ -7,15 +7,15 @@ use shardlab_runtime::session::Session;
 
 pub use crate::fact::GeneratorsView;
 
-/// The counters and the index of one group of ID generators.
+/// The counters and B-tree index statistics of one cluster of ID generators.
 #[must_use]
 pub fn generators(session: &Session, cluster: usize) -> Option<GeneratorsView> {
     session.views().find(|view| view.cluster.cluster_index() == cluster).and_then(fact::generators)
 }
 
-/// The name and a recent ID of each group that has generated one.
+/// The name and a recent ID of each cluster that has generated one.
 #[must_use]
 pub fn recent_ids(session: &Session) -> Vec<(String, String)> {
-    let groups = session.views().filter_map(fact::generators);
-    groups.filter_map(|group| Some((group.name, group.last_ids.into_iter().next()?.1))).collect()
+    let clusters = session.views().filter_map(fact::generators);
+    clusters.filter_map(|cluster| Some((cluster.name, cluster.last_ids.into_iter().next()?.1))).collect()
 }

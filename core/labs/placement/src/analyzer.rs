@@ -18,7 +18,7 @@ use shardlab_placement::job::{InitialPlacement, PlacementJob};
 use shardlab_placement::keys::KeySet;
 use shardlab_placement::list::first_part;
 use shardlab_placement::ring::HashSpace;
-use shardlab_placement::{HashedKey, NodeSpec, Placement, PlacementMap, Strategy};
+use shardlab_placement::{HashedKey, NO_OWNER, NodeSpec, Placement, PlacementMap, Strategy};
 use shardlab_runtime::client::{NodeEvent, Reply};
 
 #[derive(Clone, Debug)]
@@ -166,7 +166,7 @@ impl PlacementAnalyzer {
 
     #[must_use]
     pub fn name(&self, node: NodeId) -> &str {
-        self.names.get(node.index()).map_or("nobody", |name| name)
+        self.names.get(node.index()).map_or("none", |name| name)
     }
 
     #[must_use]
@@ -180,6 +180,7 @@ impl PlacementAnalyzer {
     pub fn join_and_leave_movement(&self) -> (u32, u32) {
         let new_node = NodeId(self.names.len() as u32);
         let mut after_join = (*self.placement).clone();
+        // The name is arbitrary; it only seeds the hypothetical node's hashes.
         after_join.join(&NodeSpec { node: new_node, name: "one more", weight: 100 });
         let mut after_leave = (*self.placement).clone();
         if let Some((first, _)) = self.nodes.first().filter(|_| self.nodes.len() > 1) {
@@ -234,6 +235,7 @@ impl PlacementAnalyzer {
     pub fn prepare(&mut self, change: &PlacementChange, budget: &mut u64) -> bool {
         if self.in_progress.is_none() {
             self.in_progress = self.begin_change(change).map(Box::new);
+            // Charge one work unit per 8 bytes of the cloned map.
             *budget = budget.saturating_sub(self.placement.memory_bytes() / 8);
         }
         let ready = self.in_progress.as_mut().is_none_or(|in_progress| in_progress.step(budget));
@@ -499,8 +501,8 @@ fn count_moves(before: &[NodeId], owners: &[NodeId], nodes: usize) -> (Vec<u32>,
         table[previous.index().min(nodes) * width + current.index().min(nodes)] += 1;
     }
     let mut moves = Vec::new();
-    // The extra index stands for unowned keys; `NodeId::WORLD` also sorts last.
-    let node = |at: usize| if at == nodes { NodeId::WORLD } else { NodeId(at as u32) };
+    // The extra index stands for unowned keys; `NO_OWNER` also sorts last.
+    let node = |at: usize| if at == nodes { NO_OWNER } else { NodeId(at as u32) };
     for (at, count) in table.into_iter().enumerate().filter(|(_, count)| *count > 0) {
         let (previous, current) = (at / width, at % width);
         counts[current] += count;

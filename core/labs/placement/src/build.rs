@@ -16,6 +16,9 @@ use shardlab_runtime::lab::setup::{
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_runtime::lab::{ClusterView, KeyLocation, strategy};
 
+/// Number of replicas listed when the user looks up a key.
+const DISPLAYED_REPLICAS: usize = 3;
+
 #[derive(Clone, Debug)]
 pub struct AnalyzerCluster {
     pub analyzer: NodeId,
@@ -58,7 +61,8 @@ impl Setup for Spec {
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let Some(token) = reader.next_token() else {
             return reader
-                .fail(String::from("By which strategy? Such as: place a: ring, 10 nodes"));
+                .fail(String::from("expected a placement strategy, found end of line; for \
+                 example, `place a: ring, 10 nodes`"));
         };
         let Some(strategy) = strategy::from_keyword(token.raw) else {
             return reader.unknown("strategy", token, strategy::STRATEGIES);
@@ -70,6 +74,7 @@ impl Setup for Spec {
     }
 
     fn build(&self, builder: &mut Builder<'_, Process>) -> AnalyzerCluster {
+        // "survey" is the analyzer's node name in traces.
         let analyzer = builder.register_node("survey", Role::Analyzer);
         let PlacementInput { nodes, keys, initial: start } = builder.placement_input();
         let config = self.analyzer_config(&builder.cluster().common.strategy, nodes, keys, start);
@@ -108,7 +113,7 @@ impl Setup for Spec {
     ) -> Option<KeyLocation> {
         let analyzer = cluster.machine(built.analyzer)?;
         let hashed_key = HashedKey::new(key.as_bytes());
-        let owners = analyzer.placement().owners(hashed_key, 3);
+        let owners = analyzer.placement().owners(hashed_key, DISPLAYED_REPLICAS);
         // With bounded loads the owner depends on load, so it is defined only for keys that were
         // placed.
         let assigned = matches!(analyzer.placement(), PlacementMap::Bounded(_))

@@ -22,7 +22,7 @@ pub fn timer(timer: Timer) -> &'static str {
 #[must_use]
 pub fn request(request: &Request) -> String {
     match request {
-        Request::ApplyChange(_) => String::from("change the paper"),
+        Request::ApplyChange(_) => String::from("apply placement change"),
     }
 }
 
@@ -38,7 +38,15 @@ pub fn describe_report(report: &PlacementReport) -> String {
 
 #[must_use]
 pub fn describe_change(report: &PlacementReport) -> String {
-    let moved = format!("{} of {} keys move", report.moved, report.keys);
+    let label = change_label(report);
+    match report.change {
+        PlacementChange::Initial => label,
+        _ => format!("{label}: {} of {} keys move", report.moved, report.keys),
+    }
+}
+
+/// Omits the moved keys, which differ between analyses of the same change.
+fn change_label(report: &PlacementReport) -> String {
     match &report.change {
         PlacementChange::Initial => {
             format!(
@@ -47,14 +55,14 @@ pub fn describe_change(report: &PlacementReport) -> String {
                 pluralize(report.nodes.len(), "node")
             )
         }
-        PlacementChange::Join(name, _) => format!("{name} comes: {moved}"),
-        PlacementChange::Leave(name) => format!("{name} goes: {moved}"),
+        PlacementChange::Join(name, _) => format!("{name} joins"),
+        PlacementChange::Leave(name) => format!("{name} leaves"),
         PlacementChange::Weight(name, weight) => {
-            format!("{name} weighs {}.{:02}: {moved}", weight / 100, weight % 100)
+            format!("{name} is reweighted to {}.{:02}", weight / 100, weight % 100)
         }
-        PlacementChange::Split(at) => format!("split at {at}: {moved}"),
-        PlacementChange::Merge(at) => format!("merge at {at}: {moved}"),
-        PlacementChange::Assign(key, name) => format!("{key} goes to {name}: {moved}"),
+        PlacementChange::Split(at) => format!("split at {at}"),
+        PlacementChange::Merge(at) => format!("merge at {at}"),
+        PlacementChange::Assign(key, name) => format!("{key} is assigned to {name}"),
     }
 }
 
@@ -62,7 +70,7 @@ pub fn describe_change(report: &PlacementReport) -> String {
 pub fn event(event: &AnalyzerEvent, _: &NodeTable) -> EventDescription {
     match event {
         AnalyzerEvent::Analyzed(report) => {
-            EventDescription::new(TimelineLane::Protocol, "surveyed", describe_report(report))
+            EventDescription { marker_label: Some(change_label(report)), ..EventDescription::new(TimelineLane::Protocol, "analyzed", describe_report(report)) }
         }
     }
 }
@@ -75,13 +83,12 @@ pub fn trigger(event: &AnalyzerEvent, _: NodeId) -> Option<(&'static str, NodeId
     }
 }
 
-/// Markers omit the key counts, which differ between analyses of the same change.
 #[must_use]
 pub fn marker(event: &AnalyzerEvent) -> TimelineMarker {
     match event {
         AnalyzerEvent::Analyzed(report) if report.change == PlacementChange::Initial => {
             TimelineMarker::Hidden
         }
-        AnalyzerEvent::Analyzed(_) => TimelineMarker::PrefixOnly,
+        AnalyzerEvent::Analyzed(_) => TimelineMarker::Plain,
     }
 }

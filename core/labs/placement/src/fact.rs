@@ -12,7 +12,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let line = |label: &str, value: String| (String::from(label), value);
     let mut lines = alloc::vec![line("Keys", process.keys().len().to_string())];
     if let Some(report) = process.report() {
-        lines.push(line("Found last", describe_report(report)));
+        lines.push(line("Latest result", describe_report(report)));
     }
     lines
 }

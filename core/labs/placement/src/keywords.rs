@@ -4,7 +4,7 @@ use shardlab_base::text::KeywordDoc;
 
 pub const STATEMENTS: &[KeywordDoc] = &[(
     "place",
-    "placement analysis: where a strategy puts up to a million keys, without machines",
+    "placement analysis: where a strategy puts up to a million keys, without simulating nodes",
 )];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("place", "place    a: jump, 10 nodes")];
@@ -12,20 +12,21 @@ pub const EXAMPLES: &[KeywordDoc] = &[("place", "place    a: jump, 10 nodes")];
 pub const METRICS: &[KeywordDoc] = &[
     (
         "expected-moved",
-        "the share of all keys that theory expects to move, in a placement analysis",
+        "the theoretical share of keys moved, in a placement analysis",
     ),
     (
         "fan-out",
-        "nodes that a query for neighbouring keys asks, in the mean, in a placement analysis",
+        "the mean number of nodes per range query, in a placement analysis",
     ),
-    ("memory", "bytes that a router must remember, in a placement analysis"),
+    ("memory", "the size of the routing state in bytes, in a placement analysis"),
     (
         "arc",
-        "the share of all places that a node owns, whatever keys there are, in a placement analysis",
+        "the share of the hash space that a node owns, regardless of the actual keys, in a \
+         placement analysis",
     ),
-    ("receiving-nodes", "nodes that took keys over in the last change, in a placement analysis"),
-    ("hottest", "the share of all keys that the most frequent one has, in a placement analysis"),
-    ("distinct", "how many different keys there are, in a placement analysis"),
+    ("receiving-nodes", "the number of nodes that received keys in the last change, in a placement analysis"),
+    ("hottest", "the share of rows with the most frequent key, in a placement analysis"),
+    ("distinct", "the number of distinct keys, in a placement analysis"),
 ];
 
 pub const INVARIANTS: &[KeywordDoc] = &[];

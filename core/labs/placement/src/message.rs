@@ -32,7 +32,7 @@ pub enum Request {
 }
 
 tagged!(Request {
-    6 ApplyChange(a),
+    6 ApplyChange(change),
 });
 
 #[derive(Clone, Debug)]
@@ -41,5 +41,5 @@ pub enum AnalyzerEvent {
 }
 
 tagged!(AnalyzerEvent {
-    14 Analyzed(a),
+    14 Analyzed(report),
 });

@@ -35,7 +35,7 @@ impl MetricsCollector for PlacementMetrics {
 
     fn evidence(&self, metric: &str, common: &CommonMetrics) -> Option<u32> {
         match metric {
-            "moved" | "moved-keys" | "balance" | "spread" | "receiving-nodes" => {
+            "moved" | "moved-keys" | "balance" | "load-cv" | "receiving-nodes" => {
                 common.last_rebalance_seq
             }
             _ => None,
@@ -44,7 +44,7 @@ impl MetricsCollector for PlacementMetrics {
 
     fn vacuous_reason(&self, metric: &str) -> Option<&'static str> {
         let needs_keys =
-            matches!(metric, "moved" | "moved-keys" | "balance" | "spread" | "hottest");
+            matches!(metric, "moved" | "moved-keys" | "balance" | "load-cv" | "hottest");
         let is_empty = self.report.as_deref().is_some_and(|report| report.keys == 0);
         (needs_keys && is_empty).then_some("no key was placed")
     }
@@ -90,7 +90,7 @@ impl MetricsCollector for PlacementMetrics {
             "hottest" => (&|f| fraction_millionths(f.hottest, keys(f)), DisplayUnit::Share),
             "receiving-nodes" => (&|f| to_millionths(f.receivers.into()), DisplayUnit::Count),
             "balance" => (&|f| balance_and_spread(f).0, DisplayUnit::Ratio),
-            "spread" => (&|f| balance_and_spread(f).1, DisplayUnit::Ratio),
+            "load-cv" => (&|f| balance_and_spread(f).1, DisplayUnit::Ratio),
             _ => return None,
         };
         max_of(value).map(|millionths| Number { millionths, unit })

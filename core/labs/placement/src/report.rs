@@ -8,7 +8,7 @@ use shardlab_base::hash::tagged;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PlacementChange {
     Initial,
-    /// Node name and weight in hundredths.
+    /// Weights are in hundredths.
     Join(Rc<str>, u32),
     Leave(Rc<str>),
     Weight(Rc<str>, u32),
@@ -22,12 +22,12 @@ pub enum PlacementChange {
 
 tagged!(PlacementChange {
     0 Initial,
-    1 Join(a, b),
-    2 Leave(a),
-    3 Weight(a, b),
-    4 Split(a),
-    5 Merge(a),
-    6 Assign(a, b),
+    1 Join(name, weight),
+    2 Leave(name),
+    3 Weight(name, weight),
+    4 Split(key),
+    5 Merge(key),
+    6 Assign(key, node),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]

@@ -27,7 +27,7 @@ impl Spec {
             return Ok(false);
         }
         reader.accept("of");
-        self.scan_fraction = reader.fraction("how much of all keys a range query is about")?;
+        self.scan_fraction = reader.fraction("the fraction of keys covered by a range query")?;
         Ok(true)
     }
 

@@ -90,12 +90,12 @@ pub struct ComparisonRow {
 
 /// Heading and description of each comparison column.
 pub const COLUMNS: [(&str, &str); 6] = [
-    ("balance", "max/mean load: the most keys on a node, over the mean"),
-    ("spread", "deviation of the nodes' keys over their mean"),
-    ("moved when one joins", "share of the keys that one more node would move"),
-    ("moved when one leaves", "share of the keys that the first node's leaving would move"),
-    ("fan-out", "nodes that a query for neighbouring keys asks"),
-    ("memory", "bytes that a router must remember"),
+    ("balance", "max/mean load: keys on the fullest node divided by the mean"),
+    ("load-cv", "standard deviation of keys per node divided by the mean"),
+    ("moved when one joins", "share of keys that would move if one node joined"),
+    ("moved when one leaves", "share of keys that would move if the first node left"),
+    ("fan-out", "mean number of nodes per range query"),
+    ("memory", "size of the routing state in bytes"),
 ];
 
 /// Scenario syntax of every strategy that accepts arbitrary keys.

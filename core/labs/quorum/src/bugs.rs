@@ -14,8 +14,8 @@ pub enum Bug {
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::NoTombstones, "no-tombstones", "a delete removes the record and leaves no tombstone"),
-    (Bug::DropHints, "drop-hints", "a node says that it keeps a hint and keeps nothing"),
-    (Bug::BlindRepair, "blind-repair", "a repair copies the first answer, whatever its version"),
-    (Bug::SloppyStrict, "sloppy-strict", "a hint counts as a copy at a home of the key"),
+    (Bug::NoTombstones, "no-tombstones", "a delete removes the record without writing a tombstone"),
+    (Bug::DropHints, "drop-hints", "a node acknowledges a hint without storing it"),
+    (Bug::BlindRepair, "repair-ignores-versions", "read repair propagates the first response, ignoring versions"),
+    (Bug::SloppyStrict, "hints-count-as-replicas", "a hint on a fallback node counts as a replica acknowledgement"),
 ];

@@ -1,6 +1,6 @@
 //! Builds a quorum cluster from a scenario and preloads its disks.
 
-use super::layout::{Layout, VNODES};
+use super::layout::{Layout, NODE_WEIGHT, VNODES};
 use super::record::Record;
 use super::router::{ClientConfig, QuorumRouterConfig};
 use super::{Config, Durable, Process, Request, Spec, fact, keywords};
@@ -97,7 +97,7 @@ impl Setup for Spec {
         _: &str,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, RepairCommand)> {
-        Ok((reader.names("the names of nodes, such as n1 n2")?, RepairCommand))
+        Ok((reader.names("node names, such as `n1 n2`")?, RepairCommand))
     }
 
     fn command_request(
@@ -111,11 +111,11 @@ impl Setup for Spec {
 
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ConsistencyLevel> {
         let Some(token) = reader.next_token() else {
-            return reader.fail(String::from("By which level? Such as: c1: get x by QUORUM"));
+            return reader.expected_next("a consistency level, such as `QUORUM`");
         };
         match ConsistencyLevel::from_keyword(token.raw) {
             Some(level) => Ok(level),
-            None => reader.unknown("level", token, keywords::CONSISTENCY_LEVELS),
+            None => reader.unknown("consistency level", token, keywords::CONSISTENCY_LEVELS),
         }
     }
 
@@ -133,8 +133,8 @@ impl Setup for Spec {
             keyword => format!("at 1s    c1: get x by {keyword}"),
         };
         Vec::from([
-            ReferenceSection::new("A store without a leader", keywords::OPTIONS, option),
-            ReferenceSection::new("How many copies answer", keywords::CONSISTENCY_LEVELS, level),
+            ReferenceSection::new("Quorum cluster options", keywords::OPTIONS, option),
+            ReferenceSection::new("Consistency levels", keywords::CONSISTENCY_LEVELS, level),
         ])
     }
 
@@ -191,10 +191,10 @@ impl Setup for Spec {
     fn placement_view(_: ClusterView<'_, Process>, state: &QuorumCluster) -> Option<PlacementView> {
         let mut members = BTreeMap::new();
         for (node, share) in state.layout.shares().iter() {
-            let standing = MemberStatus::Serving;
+            let status = MemberStatus::Serving;
             members.insert(
                 *node,
-                MemberView { status: standing, may_leave: false, weight: 100, share: *share },
+                MemberView { status, may_leave: false, weight: NODE_WEIGHT, share: *share },
             );
         }
         Some(PlacementView {

@@ -30,8 +30,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
     match message {
         Message::Get { key, level, .. } => format!("{kind} {}{}", key.text(), level_suffix(*level)),
         Message::Scan { from, count, .. } | Message::ReadRange { from, count, .. } => {
+            // A continued scan starts at the successor of its last key: that key plus a NUL.
             match from.text().strip_suffix('\0') {
-                Some(last) => format!("{kind} {count} behind {last}"),
+                Some(last) => format!("{kind} {count} after {last}"),
                 None => format!("{kind} {} {count}", from.text()),
             }
         }
@@ -45,16 +46,16 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             )
         }
         Message::GetReply { cells, copies, .. } => {
-            format!("{kind} {}, {} answered", format_values(cells), pluralize(*copies, "copy"))
+            format!("{kind} {}, from {}", format_values(cells), pluralize(*copies, "replica"))
         }
         Message::PutReply { copies, hints: 0, .. } => {
-            format!("{kind}, {}", pluralize(*copies, "copy"))
+            format!("{kind}, {}", pluralize(*copies, "replica"))
         }
         Message::PutReply { copies, hints, .. } => {
-            format!("{kind}, {} and {}", pluralize(*copies, "copy"), pluralize(*hints, "hint"))
+            format!("{kind}, {} and {}", pluralize(*copies, "replica"), pluralize(*hints, "hint"))
         }
         Message::Failed { received, needed, .. } => {
-            format!("{kind}: {received} of {needed} copies answered")
+            format!("{kind}: {received} of {needed} required responses")
         }
         Message::Read { key, .. } => format!("{kind} {}", key.text()),
         Message::ReadReply { cells, .. } => format!("{kind} {}", format_values(cells)),
@@ -70,12 +71,12 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         Message::ReplicateAck { .. } | Message::HintStoreFull { .. } | Message::Rebuild { .. } => {
             String::from(kind)
         }
-        Message::Rebuilding { .. } => format!("{kind}: the disk was emptied"),
-        Message::CompareTree { .. } => format!("{kind}: a tree of hashes"),
+        Message::Rebuilding { .. } => format!("{kind}: read refused after a disk wipe"),
+        Message::CompareTree { .. } => format!("{kind}: Merkle tree"),
         Message::TreeDiff(it) => {
             format!(
                 "{kind} in {}, {}",
-                pluralize(it.leaves.len(), "stretch"),
+                pluralize(it.leaves.len(), "hash range"),
                 pluralize(it.records.len(), "record")
             )
         }
@@ -89,15 +90,15 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::QuorumTimeout(_) => "no more waiting for copies",
-        Timer::LocalWriteDurable(_) => "the own copy is on the disk",
-        Timer::LocalHintDurable(_) => "the own hint is on the disk",
-        Timer::Handoff => "hand hints over",
-        Timer::AntiEntropy => "compare hashes",
-        Timer::TombstoneGc => "look for old tombstones",
-        Timer::Rebuild => "ask again for what was lost",
-        Timer::NextOp => "the next operation",
-        Timer::Timeout(_) => "no answer yet",
+        Timer::QuorumTimeout(_) => "quorum timeout",
+        Timer::LocalWriteDurable(_) => "local write synced",
+        Timer::LocalHintDurable(_) => "local hint synced",
+        Timer::Handoff => "hinted handoff due",
+        Timer::AntiEntropy => "anti-entropy due",
+        Timer::TombstoneGc => "tombstone GC due",
+        Timer::Rebuild => "rebuild progress check",
+        Timer::NextOp => "next operation due",
+        Timer::Timeout(_) => "request timeout",
     }
 }
 
@@ -109,9 +110,9 @@ pub fn request(request: &Request) -> String {
         Request::Put(key, value, level) => {
             format!("put {} {}{}", key.text(), value.format(), level_suffix(*level))
         }
-        Request::SetWorkload(Some(_)) => String::from("work"),
-        Request::SetWorkload(None) => String::from("stop working"),
-        Request::Repair => String::from("compare with all others"),
+        Request::SetWorkload(Some(_)) => String::from("start workload"),
+        Request::SetWorkload(None) => String::from("stop workload"),
+        Request::Repair => String::from("run anti-entropy with all peers"),
     }
 }
 
@@ -125,91 +126,91 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
     let name = |node: &NodeId| nodes.name(*node);
     let (lane, kind, text) = match event {
         QuorumEvent::ReadInvoked { key, .. } => {
-            (TimelineLane::Network, "reads", format!("reads {}", key.text()))
+            (TimelineLane::Network, "read-started", format!("reads {}", key.text()))
         }
         QuorumEvent::WriteInvoked(it) => {
-            (TimelineLane::Network, "writes", format!("writes {}", it.key.text()))
+            (TimelineLane::Network, "write-started", format!("writes {}", it.key.text()))
         }
         QuorumEvent::VersionRaised { .. } => (
             TimelineLane::Network,
-            "raised",
-            String::from("deletes under a version above the one that it found"),
+            "version-raised",
+            String::from("raises the delete's version above the version it read"),
         ),
         QuorumEvent::ReadCompleted { versions, copies, .. } => (
             TimelineLane::Network,
-            "saw",
-            format!("saw {} of {}", pluralize(versions.len(), "value"), pluralize(*copies, "copy")),
+            "read-completed",
+            format!("read {} from {}", pluralize(versions.len(), "value"), pluralize(*copies, "replica")),
         ),
         QuorumEvent::WriteAcked { copies, hints, .. } => (
             TimelineLane::Network,
             "acked",
             format!(
-                "it is on the disks of {}, and there are {}",
-                pluralize(*copies, "home"),
+                "write acknowledged with {} and {}",
+                pluralize(*copies, "replica"),
                 pluralize(*hints, "hint")
             ),
         ),
         QuorumEvent::LocalQuorumUsed { replicas, .. } => (
             TimelineLane::Network,
-            "near",
-            format!("copies of {} count", node_names(replicas, nodes)),
+            "local-quorum",
+            format!("local quorum among {}", node_names(replicas, nodes)),
         ),
         QuorumEvent::Abandoned { .. } => {
-            (TimelineLane::Network, "gave-up", String::from("gives it up"))
+            (TimelineLane::Network, "abandoned", String::from("abandons the operation"))
         }
         QuorumEvent::Coordinated(write) => {
             let text =
-                format!("{} goes to {}", write.key.text(), node_names(&write.replicas, nodes));
-            (TimelineLane::Network, "coordinates", text)
+                format!("replicates {} to {}", write.key.text(), node_names(&write.replicas, nodes));
+            (TimelineLane::Network, "coordinated", text)
         }
         QuorumEvent::QuorumFailed { key, received, needed } => (
             TimelineLane::Protocol,
-            "unmet",
-            format!("{received} of {needed} copies of {} answered in time", key.text()),
+            "quorum-failed",
+            format!("quorum not reached for {}: {received} of {needed} required responses", key.text()),
         ),
         QuorumEvent::Stored(record, _) => {
-            (TimelineLane::Network, "stored", format!("holds {}", format_record(record)))
+            (TimelineLane::Network, "stored", format!("stores {}", format_record(record)))
         }
         QuorumEvent::HintStored { replica, record, .. } => (
             TimelineLane::Protocol,
             "hinted",
-            format!("keeps {} for {}", record.key.text(), name(replica)),
+            format!("stores a hint of {} for {}", record.key.text(), name(replica)),
         ),
         QuorumEvent::HintDelivered { replica, key, .. } => {
-            (TimelineLane::Protocol, "handed-over", format!("{} has {}", name(replica), key.text()))
+            (TimelineLane::Protocol, "hint-delivered", format!("delivered a hint of {} to {}", key.text(), name(replica)))
         }
         QuorumEvent::HintsExpired { numbers } => (
             TimelineLane::Protocol,
-            "expired",
-            format!("gives up {}: too old", pluralize(numbers.len(), "hint")),
+            "hint-expired",
+            format!("drops {}", pluralize(numbers.len(), "expired hint")),
         ),
         QuorumEvent::Siblings { key, count } => (
             TimelineLane::Protocol,
             "siblings",
-            format!("{count} values of {} side by side", key.text()),
+            format!("read of {} returns {count} siblings", key.text()),
         ),
         QuorumEvent::ReadRepair { key, stale } => (
             TimelineLane::Protocol,
             "read-repair",
-            format!("repairs {} at {}", key.text(), node_names(stale, nodes)),
+            format!("read-repairs {} on {}", key.text(), node_names(stale, nodes)),
         ),
         QuorumEvent::TreesCompared { peer, differing_leaves: 0, .. } => {
-            (TimelineLane::Network, "compared", format!("holds the same as {}", name(peer)))
+            (TimelineLane::Network, "merkle-compared", format!("Merkle tree matches {}", name(peer)))
         }
         QuorumEvent::TreesCompared { peer, differing_leaves, hashes } => (
             TimelineLane::Protocol,
-            "compared",
+            "merkle-compared",
             format!(
-                "differs from {} in {}, by {}",
+                "Merkle tree differs from {} in {} ({} compared)",
                 name(peer),
-                pluralize(*differing_leaves, "stretch"),
+                pluralize(*differing_leaves, "hash range"),
                 pluralize(*hashes, "hash")
             ),
         ),
         QuorumEvent::TombstonePurged(record) => (
             TimelineLane::Protocol,
-            "collected",
-            format!("forgets the tombstone of {}", record.key.text()),
+            "tombstone-purged",
+            format!("purges the tombstone of {}", record.key.text()),
         ),
         QuorumEvent::Removed(key) => {
             (TimelineLane::Network, "removed", format!("removes {}", key.text()))
@@ -218,7 +219,7 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
             TimelineLane::Network,
             "booted",
             format!(
-                "finds {} and {} on its disk",
+                "recovers {} and {} from disk",
                 pluralize(it.records.len(), "record"),
                 pluralize(it.hints.len(), "hint")
             ),
@@ -232,11 +233,11 @@ pub fn event(event: &QuorumEvent, nodes: &NodeTable) -> EventDescription {
 pub fn trigger(event: &QuorumEvent, node: NodeId) -> Option<(&'static str, NodeId)> {
     Some(match event {
         QuorumEvent::HintStored { replica, .. } => ("hinted", *replica),
-        QuorumEvent::HintDelivered { replica, .. } => ("handed-over", *replica),
+        QuorumEvent::HintDelivered { replica, .. } => ("hint-delivered", *replica),
         QuorumEvent::Siblings { .. } => ("siblings", node),
         QuorumEvent::ReadRepair { .. } => ("read-repair", node),
-        QuorumEvent::QuorumFailed { .. } => ("unmet", node),
-        QuorumEvent::TombstonePurged(_) => ("collected", node),
+        QuorumEvent::QuorumFailed { .. } => ("quorum-failed", node),
+        QuorumEvent::TombstonePurged(_) => ("tombstone-purged", node),
         QuorumEvent::ReadInvoked { .. }
         | QuorumEvent::WriteInvoked(_)
         | QuorumEvent::VersionRaised { .. }

@@ -22,21 +22,21 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
     match process {
         Process::Node(node) => {
             let suspects = node_names(node.suspects(), nodes);
-            let suspects = if suspects.is_empty() { String::from("nobody") } else { suspects };
+            let suspects = if suspects.is_empty() { String::from("none") } else { suspects };
             let mut lines = Vec::from([
-                line("Holds", pluralize(node.records().len(), "record")),
-                line("Believes to be away", suspects),
+                line("Stored", pluralize(node.records().len(), "record")),
+                line("Suspected down", suspects),
             ]);
-            for hint in node.hints().iter().take(8) {
+            for hint in node.hints().iter().take(MAX_LISTED_HINTS) {
                 lines.push((
-                    format!("Keeps for {}", nodes.name(hint.target)),
+                    format!("Hint for {}", nodes.name(hint.target)),
                     format_record(&hint.payload),
                 ));
             }
             lines
         }
         Process::Client(client) => {
-            Vec::from([line("Open operations", format!("{}", client.pending_count()))])
+            Vec::from([line("Pending operations", format!("{}", client.pending_count()))])
         }
     }
 }
@@ -64,8 +64,8 @@ pub fn badges(process: &Process) -> Vec<String> {
     let records = scanned.into_iter().flatten();
     let sibling_count = records.filter(|record| record.cells.values().len() > 1).count();
     let siblings = (sibling_count > 0).then(|| format!("{sibling_count} × siblings"));
-    let refilling = node.is_rebuilding().then(|| String::from("refilling"));
-    [refilling, hints, siblings].into_iter().flatten().collect()
+    let rebuilding = node.is_rebuilding().then(|| String::from("rebuilding"));
+    [rebuilding, hints, siblings].into_iter().flatten().collect()
 }
 
 /// One node's state for one key.
@@ -95,7 +95,7 @@ pub struct KeyReplicasView {
     pub summary: String,
 }
 
-/// Number of hints that `keeper` stores for the replica `home`.
+/// Number of hints that `holder` stores for the replica `target`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct HintView {
     pub holder: NodeId,
@@ -115,6 +115,8 @@ pub struct MerkleDiffView {
 pub const MERKLE_LEAVES: u32 = 1 << MERKLE_DEPTH;
 /// Bounds the records scanned to build one view.
 const MAX_RECORDS: u64 = 20_000;
+/// Bounds the hints listed in the node inspector.
+const MAX_LISTED_HINTS: usize = 8;
 
 fn node_config(cluster: ClusterView<'_, Process>) -> Option<Rc<NodeConfig>> {
     cluster.nodes().find_map(|node| match cluster.config(node)? {
@@ -198,33 +200,33 @@ fn summarize(copies: &[KeyReplicaView]) -> String {
     let (all, newest) =
         (replicas.clone().count(), replicas.clone().filter(|copy| copy.is_newest).count());
     if copies.iter().all(|copy| copy.values.is_empty() && copy.hints.is_empty()) {
-        return String::from("Nobody has written this key.");
+        return String::from("This key has not been written.");
     }
     let siblings = copies.iter().map(|copy| copy.values.len()).max().unwrap_or(0);
     let mut summary = match newest {
-        0 => format!("None of its {all} homes has everything."),
-        _ if newest == all => format!("All {all} homes have everything."),
+        0 => format!("None of the {all} replicas is up to date."),
+        _ if newest == all => format!("All {all} replicas are up to date."),
         _ => {
             let behind: Vec<&str> =
                 replicas.filter(|copy| !copy.is_newest).map(|copy| copy.name.as_str()).collect();
-            format!("{newest} of {all} homes have everything; {} not.", behind.join(", "))
+            format!("{newest} of {all} replicas are up to date; stale: {}.", behind.join(", "))
         }
     };
     for copy in copies.iter().filter(|copy| !copy.hints.is_empty()) {
         let mut targets: Vec<&str> =
             copy.hints.iter().map(|(replica, _)| replica.as_str()).collect();
         targets.dedup();
-        summary += &format!(" {} keeps it for {}.", copy.name, targets.join(", "));
+        summary += &format!(" {} holds a hint for {}.", copy.name, targets.join(", "));
     }
     if siblings > 1 {
         summary +=
-            &format!(" {siblings} values stand side by side: no writer had seen the other's.");
+            &format!(" Concurrent writes left {siblings} siblings.");
     }
     summary
 }
 
 /// The key with the most siblings, else the first divergent key, else the first key. Scans at most
-/// `MAX_RECORDS` records.
+/// `MAX_SCANNED_RECORDS` records.
 #[must_use]
 pub fn most_divergent_key(cluster: ClusterView<'_, Process>) -> Option<String> {
     let node_config = node_config(cluster)?;
@@ -255,8 +257,8 @@ pub fn hints(cluster: ClusterView<'_, Process>) -> Vec<HintView> {
     let mut all: Vec<HintView> = Vec::new();
     for hint_holder in cluster.nodes() {
         for (replica, _) in hints_on(cluster, hint_holder) {
-            let same = |view: &&mut HintView| view.holder == hint_holder && view.target == replica;
-            match all.iter_mut().find(same) {
+            let is_same_pair = |view: &&mut HintView| view.holder == hint_holder && view.target == replica;
+            match all.iter_mut().find(is_same_pair) {
                 Some(view) => view.count += 1,
                 None => all.push(HintView { holder: hint_holder, target: replica, count: 1 }),
             }
@@ -265,7 +267,7 @@ pub fn hints(cluster: ClusterView<'_, Process>) -> Vec<HintView> {
     all
 }
 
-/// Node pairs whose Merkle trees differ; `None` above `MAX_RECORDS` records.
+/// Node pairs whose Merkle trees differ; `None` above `MAX_SCANNED_RECORDS` records.
 #[must_use]
 pub fn merkle_diffs(cluster: ClusterView<'_, Process>) -> Option<Vec<MerkleDiffView>> {
     let node_config = node_config(cluster)?;

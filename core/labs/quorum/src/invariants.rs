@@ -1,7 +1,8 @@
 //! Checks the quorum invariants against trace events.
 //!
-//! Writes are identified by their client-assigned versions and dots. An invariant that a run never
-//! exercises is reported as untested rather than as holding.
+//! Writes are identified by their client-assigned versions and dots (writer ID and counter, as in
+//! dotted version vectors). An invariant that a run never exercises is reported as untested rather
+//! than as holding.
 
 mod disks;
 mod operations;
@@ -41,10 +42,10 @@ pub enum QuorumInvariant {
 impl Invariant<Process> for QuorumInvariant {
     fn from_keyword(word: &str) -> Option<Self> {
         Some(match word {
-            "sees-last" => Self::ReadsLatestWrite,
-            "kept" => Self::Durability,
+            "quorum-intersection" => Self::ReadsLatestWrite,
+            "no-lost-writes" => Self::Durability,
             "converged" => Self::Converged,
-            "deleted-stays" => Self::NoResurrection,
+            "no-resurrection" => Self::NoResurrection,
             _ => return None,
         })
     }
@@ -95,9 +96,9 @@ pub struct Violation {
 pub struct InvariantCoverage {
     /// Reads required to observe the last write.
     pub reads: u64,
-    /// The subset of `reads` served by a local quorum.
+    /// The subset of `checked_reads` served by a local quorum.
     pub local_reads: u64,
-    /// The subset of `reads` that missed the write.
+    /// The subset of `checked_reads` that missed the write.
     pub stale_reads: u64,
     /// Copies of acknowledged writes that were lost.
     pub losses: u64,
@@ -109,10 +110,13 @@ pub struct InvariantCoverage {
     pub deletes: u64,
 }
 
+/// A client and its operation number.
+type OpId = (NodeId, u32);
+
 #[derive(Clone, Debug, Default)]
 pub struct QuorumChecker {
     keys: CowMap<KeyState>,
-    pending: BTreeMap<(NodeId, u32), PendingOp>,
+    pending: BTreeMap<OpId, PendingOp>,
     coverage: InvariantCoverage,
     divergent_count: u64,
     violations: Vec<Violation>,
@@ -171,16 +175,16 @@ impl QuorumChecker {
         let (count, message) = match invariant {
             QuorumInvariant::ReadsLatestWrite => (
                 coverage.reads,
-                "no read followed an acknowledged write whose copies it overlapped",
+                "no read quorum had to intersect the quorum of an earlier acknowledged write",
             ),
             QuorumInvariant::Durability => {
                 (coverage.losses, "no copy of an acknowledged write was lost")
             }
             QuorumInvariant::Converged => {
-                (coverage.reconverged, "no home was behind for a tenth of a second and caught up")
+                (coverage.reconverged, "no key converged after its replicas had diverged for at least 100 ms")
             }
             QuorumInvariant::NoResurrection => {
-                (coverage.deletes, "no read followed a delete that it had to see")
+                (coverage.deletes, "no read quorum had to intersect the quorum of an earlier delete")
             }
         };
         (count == 0).then_some(message)
@@ -198,22 +202,22 @@ impl QuorumChecker {
             self.coverage;
         match invariant {
             QuorumInvariant::ReadsLatestWrite => {
-                format!("{} had to see the last write, and saw it", pluralize(reads, "read"))
+                format!("{} checked, none missed the latest write", pluralize(reads, "read"))
             }
             QuorumInvariant::Durability if total_losses > 0 => {
                 let (lost, writes) =
                     (pluralize(losses, "copy"), pluralize(total_losses, "acknowledged write"));
-                format!("{lost} lost, and {writes} with all that had it")
+                format!("{lost} lost; disk faults destroyed every copy of {writes}")
             }
             QuorumInvariant::Durability => {
-                format!("{} lost, and no acknowledged write", pluralize(losses, "copy"))
+                format!("{} lost; all acknowledged writes survived", pluralize(losses, "copy"))
             }
             QuorumInvariant::Converged => {
                 let divergent_count = pluralize(self.divergent_count, "key");
-                format!("{divergent_count} whose homes differ, {reconverged} that agree again")
+                format!("{divergent_count} with divergent replicas, {reconverged} reconverged")
             }
             QuorumInvariant::NoResurrection => {
-                format!("{} after a delete, and none found the value", pluralize(deletes, "read"))
+                format!("{} checked after a delete, none returned a deleted value", pluralize(deletes, "read"))
             }
         }
     }
@@ -265,16 +269,16 @@ impl QuorumChecker {
             QuorumEvent::Stored(record, _) => self.on_stored(node, record, at, seq),
             QuorumEvent::HintStored { number, record, .. } => {
                 let state = self.key_state(&record.key);
-                state.hints.retain(|(hint_holder, hint_id, _)| {
-                    (*hint_holder, *hint_id) != (node, *number)
+                state.hints.retain(|(hint_holder, stored_id, _)| {
+                    (*hint_holder, *stored_id) != (node, *number)
                 });
                 state.hints.push((node, *number, record.cells.clone()));
                 state.mark_restored(node, &record.cells);
             }
             QuorumEvent::HintDelivered { number, key, .. } => {
                 let state = self.key_state(key);
-                state.hints.retain(|(hint_holder, hint_id, _)| {
-                    (*hint_holder, *hint_id) != (node, *number)
+                state.hints.retain(|(hint_holder, stored_id, _)| {
+                    (*hint_holder, *stored_id) != (node, *number)
                 });
             }
             QuorumEvent::HintsExpired { numbers } => {
@@ -315,14 +319,14 @@ impl QuorumChecker {
 
     /// Abandons the pending operations of a client that has stopped.
     pub fn on_process_exit(&mut self, node: NodeId) {
-        let abandoned: Vec<(NodeId, u32)> =
+        let abandoned: Vec<OpId> =
             self.pending.keys().filter(|(client, _)| *client == node).copied().collect();
         for op_id in abandoned {
             self.on_abandoned(op_id);
         }
     }
 
-    fn on_abandoned(&mut self, op_id: (NodeId, u32)) {
+    fn on_abandoned(&mut self, op_id: OpId) {
         if let Some(pending) = self.pending.remove(&op_id)
             && pending.write_version.is_some()
         {

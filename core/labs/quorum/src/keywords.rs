@@ -5,88 +5,90 @@ use shardlab_base::text::KeywordDoc;
 /// Statements that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] = &[(
     "quorum",
-    "a store without a leader: each key has N homes, a write waits for W, a read for R",
+    "a leaderless store with N replicas per key, write quorum W and read quorum R",
 )];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("quorum", "quorum   5 nodes, 3 replicas, read 2, write 2, sloppy")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("nodes", "how many nodes: 5 nodes"),
-    ("replicas", "copies of each key, N: 3 replicas"),
-    ("read", "copies that a read waits for, R: read 2"),
-    ("write", "copies that a write waits for, W: write 2"),
-    ("siblings", "values that did not see each other stay side by side"),
-    ("lww", "last write wins, by the wall clocks of clients"),
-    ("sloppy", "a node that stands in for a home counts for a write"),
-    ("anti-entropy", "how often a node compares hashes with another: anti-entropy every 1s"),
+    ("nodes", "node count: 5 nodes"),
+    ("replicas", "replication factor N: 3 replicas"),
+    ("read", "read quorum R: read 2"),
+    ("write", "write quorum W: write 2"),
+    ("siblings", "keep concurrent writes as sibling values"),
+    ("lww", "last write wins, by client wall-clock timestamps"),
+    ("sloppy", "sloppy quorum, in which hints on fallback nodes count toward W"),
+    ("anti-entropy", "interval between Merkle tree comparisons: anti-entropy every 1s"),
     (
         "tombstones",
-        "how long deletes are remembered at least, beside while a node is away: tombstones keep 10s",
+        "minimum tombstone lifetime, extended while a node is down: tombstones keep 10s",
     ),
-    ("hints", "how long hints for a home are kept: hints keep 8s"),
-    ("wait", "how long a coordinator waits for copies: wait 50ms"),
-    ("timeout", "how long a client waits for one answer: timeout 250ms"),
-    ("deadline", "how long a client tries in all: deadline 1s"),
-    ("no", "without: no read-repair, no anti-entropy, no hints"),
+    ("hints", "lifetime of undelivered hints: hints keep 8s"),
+    ("wait", "coordinator timeout for replica responses: wait 50ms"),
+    ("timeout", "client timeout per attempt: timeout 250ms"),
+    ("deadline", "client deadline across all attempts: deadline 1s"),
+    ("no", "disable a feature: no read-repair, no anti-entropy, no hints"),
 ];
 
 pub const CONSISTENCY_LEVELS: &[KeywordDoc] = &[
-    ("ANY", "for a write: anybody, even if it only keeps a hint"),
-    ("ONE", "one copy"),
-    ("TWO", "two copies"),
-    ("THREE", "three copies"),
-    ("QUORUM", "more than half of all copies"),
-    ("LOCAL_QUORUM", "more than half of the copies in the coordinator's region"),
-    ("ALL", "every copy"),
+    ("ANY", "any one node, even if it only stores a hint; writes only"),
+    ("ONE", "one replica"),
+    ("TWO", "two replicas"),
+    ("THREE", "three replicas"),
+    ("QUORUM", "a majority of all replicas"),
+    ("LOCAL_QUORUM", "a majority of the replicas in the coordinator's region"),
+    ("ALL", "all replicas"),
 ];
 
 /// Options that `no` can disable.
 pub const NEGATABLE_OPTIONS: &[KeywordDoc] = &[
-    ("read-repair", "reads repair no copies"),
-    ("anti-entropy", "nodes never compare what they hold"),
-    ("hints", "nobody keeps anything for a home that is away"),
+    ("read-repair", "reads do not repair stale replicas"),
+    ("anti-entropy", "nodes do not compare Merkle trees periodically"),
+    ("hints", "no hints are stored for unreachable replicas"),
 ];
 
 pub const COMMANDS: &[KeywordDoc] =
-    &[("repair", "let nodes compare what they hold with all others, now: repair n2")];
+    &[("repair", "run anti-entropy with all peers immediately: repair n2")];
 
 /// Triggers for `when`.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("hinted", "a node keeps a hint for a home that is away"),
-    ("handed-over", "a home is given what was kept for it"),
-    ("siblings", "a read finds values that did not see each other"),
-    ("read-repair", "a read repairs copies that are behind"),
-    ("unmet", "a coordinator has too few answers"),
-    ("collected", "a tombstone is forgotten"),
+    ("hinted", "a node stores a hint for an unreachable replica"),
+    ("hint-delivered", "a hint is delivered to its replica"),
+    ("siblings", "a read returns concurrent values"),
+    ("read-repair", "a read repairs stale replicas"),
+    ("quorum-failed", "a coordinator fails to reach a quorum"),
+    ("tombstone-purged", "a tombstone is purged"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("siblings", "values that a read found side by side, at most"),
-    ("read-repairs", "reads that repaired copies"),
-    ("hints", "hints that were kept for homes that were away"),
-    ("handed-over", "hints that their homes were given"),
-    ("expired-hints", "hints that were given up for their age"),
-    ("compared", "times that two nodes compared hashes"),
-    ("repaired-records", "records that repairs and anti-entropy brought to copies"),
-    ("collected", "tombstones that were forgotten, counting each copy"),
-    ("unmet", "operations for which a coordinator had too few answers"),
-    ("behind", "keys whose homes hold different values now"),
-    ("judged-reads", "reads that had to see the last acknowledged write"),
-    ("missed-reads", "of these, reads that missed it"),
+    ("siblings", "maximum number of siblings returned by one read"),
+    ("read-repairs", "reads that triggered read repair"),
+    ("hints", "hints stored for unreachable replicas"),
+    ("hints-delivered", "hints delivered to their replicas"),
+    ("expired-hints", "hints that expired before delivery"),
+    ("merkle-comparisons", "Merkle tree comparisons"),
+    ("repaired-records", "records updated by read repair or anti-entropy"),
+    ("tombstones-purged", "tombstones purged, summed over all replicas"),
+    ("quorum-failures", "attempts in which a coordinator failed to reach a quorum"),
+    ("divergent-keys", "keys whose replicas currently diverge"),
+    ("checked-reads", "reads required by quorum intersection to observe the latest acknowledged write"),
+    ("missed-reads", "reads that missed the latest acknowledged write despite quorum intersection"),
 ];
 
 /// Metrics that are meaningless without client operations.
-pub const OPERATION_METRICS: &[&str] = &["judged-reads", "missed-reads"];
+pub const OPERATION_METRICS: &[&str] = &["checked-reads", "missed-reads"];
 
 pub const INVARIANTS: &[KeywordDoc] = &[
     (
-        "sees-last",
-        "a read whose copies overlap those of the last acknowledged write, which no write overlapped, sees it",
+        "quorum-intersection",
+        "a read observes the latest acknowledged write if their quorums intersect and no other \
+         write was concurrent",
     ),
-    ("kept", "no acknowledged write is lost while fewer copies are lost than had it"),
-    ("converged", "the homes of each key hold the same values, at the end"),
-    ("deleted-stays", "no read that overlaps an acknowledged delete finds what it deleted"),
+    ("no-lost-writes", "an acknowledged write survives while fewer disks fail than acknowledged it"),
+    ("converged", "the replicas of each key hold the same values at the end of the run"),
+    ("no-resurrection", "a read whose quorum intersects that of an acknowledged delete never \
+     returns the deleted value"),
 ];
 
-pub const SUGGESTED_EXPECTATION: &str = "expect sees-last";
+pub const SUGGESTED_EXPECTATION: &str = "expect quorum-intersection";

@@ -12,11 +12,15 @@ use shardlab_storage::Key;
 /// Virtual nodes per node.
 pub const VNODES: u32 = 16;
 
+/// Placement weight of every node, in percent of the default.
+pub(crate) const NODE_WEIGHT: u32 = 100;
+
 /// The topology shared by all nodes and clients; fixed for a run.
 #[derive(Clone, Debug)]
 pub struct Layout {
     ring: Ring,
     sites: BTreeMap<NodeId, NodeLocation>,
+    /// Pairs of region ID and replica count.
     copies_per_region: Vec<(u32, usize)>,
 }
 
@@ -27,7 +31,7 @@ impl Layout {
         let (mut ring, mut sites) = (Ring::new(VNODES), BTreeMap::new());
         let mut regions: Vec<u32> = Vec::new();
         for (node, name, site) in nodes {
-            ring.join(&NodeSpec { node: *node, name, weight: 100 });
+            ring.join(&NodeSpec { node: *node, name, weight: NODE_WEIGHT });
             sites.insert(*node, *site);
             if !regions.contains(&site.region) {
                 regions.push(site.region);

@@ -1,8 +1,9 @@
 //! Messages, timers, requests, trace events and disk writes of the quorum lab.
 //!
 //! `op` is a client's operation ID. `token` correlates a request between nodes with its reply.
+//! A `Dot` identifies a write by its writer and a counter, as in dotted version vectors.
 
-use super::record::{Cell, Cells, Record, cells_bytes};
+use super::record::{Cell, Cells, CELL_OVERHEAD_BYTES, DOT_BYTES, Record, cells_bytes};
 use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
@@ -95,6 +96,7 @@ pub struct WriteInvocation {
 #[derive(Clone, Debug, Hash)]
 pub struct BootState {
     pub records: Rc<[Record]>,
+    /// Each hint's ID and record.
     pub hints: Rc<[(u64, Record)]>,
     /// The replicas of each entry in `records`.
     pub replicas: Rc<[Rc<[NodeId]>]>,
@@ -222,7 +224,16 @@ tagged!(Message {
     19 ReadRangeReply { token, records },
 });
 
+// Simulated encoded sizes.
 const HEADER_BYTES: u64 = 40;
+const TOKEN_BYTES: u64 = 4;
+const POSITION_BYTES: u64 = 8;
+const LEAF_INDEX_BYTES: u64 = 4;
+const SCAN_LIMIT_BYTES: u64 = 2;
+/// A hint's ID, target and creation time.
+const HINT_OVERHEAD_BYTES: u64 = 24;
+/// A message or disk write that carries no record.
+const CONTROL_BYTES: u64 = 8;
 
 fn records_bytes(records: &[Record]) -> u64 {
     records.iter().map(Record::bytes).sum()
@@ -232,34 +243,34 @@ impl Message {
     /// Simulated wire size.
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let context = |context: &VersionVector| 16 * context.dots().len() as u64;
+        let context = |vector: &VersionVector| DOT_BYTES * vector.dots().len() as u64;
         HEADER_BYTES
             + match self {
                 Self::Get { key, .. } | Self::Read { key, .. } => key.text().len() as u64,
                 Self::Put(put) => {
                     put.key.text().len() as u64
-                        + 24
+                        + CELL_OVERHEAD_BYTES
                         + put.cell.value.bytes()
                         + context(&put.context)
                 }
                 Self::GetReply { cells, .. } | Self::ReadReply { cells, .. } => cells_bytes(cells),
                 Self::Replicate { record, .. } => record.bytes(),
                 Self::CompareTree { tree } => tree.bytes(),
-                Self::TreeDiff(it) => 16 + 4 * it.leaves.len() as u64 + records_bytes(&it.records),
+                Self::TreeDiff(diff) => 2 * POSITION_BYTES + LEAF_INDEX_BYTES * diff.leaves.len() as u64 + records_bytes(&diff.records),
                 Self::MissingRecords { records } | Self::ReadRangeReply { records, .. } => {
                     records_bytes(records)
                 }
-                Self::RebuildReply(it) => 20 + records_bytes(&it.records),
+                Self::RebuildReply(page) => TOKEN_BYTES + 2 * POSITION_BYTES + records_bytes(&page.records),
                 Self::Scan { from, .. } | Self::ReadRange { from, .. } => {
-                    2 + from.text().len() as u64
+                    SCAN_LIMIT_BYTES + from.text().len() as u64
                 }
                 Self::ScanReply { rows, .. } => rows.bytes(),
-                Self::Rebuild { .. } => 12,
+                Self::Rebuild { .. } => TOKEN_BYTES + POSITION_BYTES,
                 Self::PutReply { .. }
                 | Self::Failed { .. }
                 | Self::ReplicateAck { .. }
                 | Self::HintStoreFull { .. }
-                | Self::Rebuilding { .. } => 8,
+                | Self::Rebuilding { .. } => CONTROL_BYTES,
             }
     }
 
@@ -296,27 +307,27 @@ impl Message {
             Self::Scan { .. } => "scan",
             Self::ScanReply { .. } => "rows",
             Self::Put(_) => "put",
-            Self::GetReply { .. } => "found",
-            Self::PutReply { .. } => "written",
+            Self::GetReply { .. } => "get reply",
+            Self::PutReply { .. } => "put ack",
             Self::Failed { .. } => "failed",
             Self::Read { .. } | Self::ReadRange { .. } => "read",
-            Self::ReadReply { .. } | Self::ReadRangeReply { .. } => "holds",
+            Self::ReadReply { .. } | Self::ReadRangeReply { .. } => "read reply",
             Self::Replicate { reason, .. } => match reason {
                 ReplicationReason::Write => "replicate",
                 ReplicationReason::Repair => "repair",
                 ReplicationReason::Handoff => "handoff",
                 ReplicationReason::Hint => "hint",
-                ReplicationReason::ConfirmTombstone => "confirm",
-                ReplicationReason::Rebuild => "refill",
+                ReplicationReason::ConfirmTombstone => "confirm tombstone",
+                ReplicationReason::Rebuild => "rebuild",
             },
-            Self::ReplicateAck { .. } => "replicated",
-            Self::HintStoreFull { .. } => "no-room",
+            Self::ReplicateAck { .. } => "replicate ack",
+            Self::HintStoreFull { .. } => "hint store full",
             Self::CompareTree { .. } => "compare",
-            Self::TreeDiff(_) => "differs",
-            Self::MissingRecords { .. } => "missing",
-            Self::Rebuilding { .. } => "unknown",
-            Self::Rebuild { .. } => "refill",
-            Self::RebuildReply(_) => "refilled",
+            Self::TreeDiff(_) => "tree diff",
+            Self::MissingRecords { .. } => "missing records",
+            Self::Rebuilding { .. } => "rebuilding",
+            Self::Rebuild { .. } => "rebuild",
+            Self::RebuildReply(_) => "rebuild page",
         }
     }
 
@@ -387,7 +398,7 @@ pub enum Request {
     SetWorkload(Option<Rc<Workload>>),
     /// Runs anti-entropy with all peers immediately.
     Repair,
-    /// Start key and limit.
+    /// Reads up to `count` keys, starting at `from`.
     Scan(Key, u16),
 }
 
@@ -520,10 +531,11 @@ impl Write {
         match self {
             Self::Record(record) => record.bytes(),
             Self::Records(records) => records_bytes(records),
-            Self::Hint(hint) => 24 + hint.payload.bytes(),
-            Self::RemoveHint(_) | Self::RemoveKey(_) | Self::RebuildComplete => 8,
+            Self::Hint(hint) => HINT_OVERHEAD_BYTES + hint.payload.bytes(),
+            Self::RemoveHint(_) | Self::RemoveKey(_) | Self::RebuildComplete => CONTROL_BYTES,
         }
     }
 }
 
+/// Placeholder for `hint_target` in a `Replicate` message that is not a hint.
 pub const NO_HINT_TARGET: NodeId = NodeId::WORLD;

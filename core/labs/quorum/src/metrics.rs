@@ -87,8 +87,8 @@ impl MetricsCollector for QuorumMetrics {
                 let hint_ids: Vec<u64> = self
                     .pending_hints
                     .keys()
-                    .filter(|entry| entry.0 == node)
-                    .map(|entry| entry.1)
+                    .filter(|(holder, _)| *holder == node)
+                    .map(|(_, hint_id)| *hint_id)
                     .collect();
                 for number in hint_ids {
                     self.pending_hints.remove(&(node, number));
@@ -161,14 +161,14 @@ impl MetricsCollector for QuorumMetrics {
             "siblings" => clusters.clone().map(|m| m.max_siblings).max().unwrap_or(0),
             "read-repairs" => sum(|m| m.read_repairs),
             "hints" => sum(|m| m.hints_stored),
-            "handed-over" => sum(|m| m.hints_delivered),
+            "hints-delivered" => sum(|m| m.hints_delivered),
             "expired-hints" => sum(|m| m.hints_expired),
-            "compared" => sum(|m| m.tree_comparisons),
+            "merkle-comparisons" => sum(|m| m.tree_comparisons),
             "repaired-records" => sum(|m| m.repaired_records),
-            "collected" => sum(|m| m.tombstones_purged),
-            "unmet" => sum(|m| m.quorum_failures),
-            "behind" => sum(|m| m.checker.divergent_count()),
-            "judged-reads" => sum(|m| m.checker.coverage().reads),
+            "tombstones-purged" => sum(|m| m.tombstones_purged),
+            "quorum-failures" => sum(|m| m.quorum_failures),
+            "divergent-keys" => sum(|m| m.checker.divergent_count()),
+            "checked-reads" => sum(|m| m.checker.coverage().reads),
             "missed-reads" => sum(|m| m.checker.coverage().stale_reads),
             _ => return None,
         }))

@@ -1,12 +1,13 @@
 //! A storage node, which acts as both replica and coordinator.
 //!
 //! Invariant: a node reports only durable state. A reply about a record with a pending disk write
-//! waits behind a fence.
+//! waits behind a fence: a barrier that delays a step's later effects until the disk has synced.
 //!
 //! Invariant: a step issues at most one record write, before any hint writes. Effects after a write
 //! wait for it, so a second record write could be overtaken by a later step's first.
 //!
-//! Clients assign dots, so a wiped or lying disk cannot cause a dot to be reused.
+//! Clients assign dots (write IDs), so a disk that is wiped or loses acknowledged writes cannot
+//! cause a dot to be reused.
 
 mod anti_entropy;
 mod coordinator;
@@ -54,6 +55,7 @@ pub struct Node {
     writes_issued: u32,
     /// Sequence number of the latest write to each ring position.
     unsynced: BTreeMap<u64, u32>,
+    /// The last token issued. Tokens match replies to the pending requests in the maps below.
     token: u32,
     gets: BTreeMap<u32, PendingGet>,
     puts: BTreeMap<u32, PendingPut>,

@@ -38,12 +38,16 @@ impl Keyed for Record {
     }
 }
 
+/// The writer ID of records loaded before the run starts.
 pub const PRELOAD_ACTOR: Actor = Actor(0);
 
-/// A version and a dot.
-const CELL_OVERHEAD_BYTES: u64 = 24;
+/// A version is a timestamp in microseconds, followed by this many bits of the writer's node ID.
+pub(crate) const VERSION_NODE_BITS: u32 = 8;
+
+/// Size of a version and a dot (the writer ID and counter that identify a write).
+pub(crate) const CELL_OVERHEAD_BYTES: u64 = 24;
 /// Size of one causal context entry.
-const DOT_BYTES: u64 = 16;
+pub(crate) const DOT_BYTES: u64 = 16;
 
 #[must_use]
 pub fn cells_bytes(cells: &Cells) -> u64 {
@@ -92,7 +96,7 @@ impl Record {
     /// Whether every sibling is a tombstone older than `grace`.
     #[must_use]
     pub fn is_expired_tombstone(&self, grace: Duration, wall: Time) -> bool {
-        let is_expired = |version: Version| wall.since(Time(version.0 >> 8)) > grace;
+        let is_expired = |version: Version| wall.since(Time(version.0 >> VERSION_NODE_BITS)) > grace;
         is_tombstone(&self.cells)
             && self.cells.values().iter().all(|(_, cell)| is_expired(cell.version))
     }

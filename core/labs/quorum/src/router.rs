@@ -11,7 +11,7 @@
 use super::layout::Layout;
 use super::machine::{Process, ProcessContext};
 use super::message::{Message, PutRequest, QuorumEvent, Request, Timer, WriteInvocation};
-use super::record::{Cell, Cells, newest};
+use super::record::{Cell, Cells, VERSION_NODE_BITS, newest};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -252,7 +252,7 @@ impl Router for QuorumRouter {
             _ => (VersionVector::default(), Version(0)),
         };
         // Keep versions increasing within one instant and across backward clock jumps.
-        let wall = ctx.wall.0.max((self.last_version.0 >> 8) + 1);
+        let wall = ctx.wall.0.max((self.last_version.0 >> VERSION_NODE_BITS) + 1);
         let version = Version::next(wall, ctx.id.0, newest_seen);
         if op.value.is_some() {
             self.last_version = version;

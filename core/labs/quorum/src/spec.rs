@@ -92,11 +92,11 @@ impl Spec {
         match reader.peek_text() {
             "read" => {
                 reader.next_token();
-                self.read = Some(parse_quorum_size(reader, "how many copies a read waits for")?);
+                self.read = Some(parse_quorum_size(reader, "a read quorum")?);
             }
             "write" => {
                 reader.next_token();
-                self.write = Some(parse_quorum_size(reader, "how many copies a write waits for")?);
+                self.write = Some(parse_quorum_size(reader, "a write quorum")?);
             }
             "lww" => {
                 reader.next_token();
@@ -114,40 +114,42 @@ impl Spec {
                 reader.next_token();
                 reader.accept("every");
                 self.anti_entropy_interval =
-                    Some(parse_duration(reader, "how often nodes compare what they hold")?);
+                    Some(parse_duration(reader, "an anti-entropy interval")?);
             }
             "tombstones" => {
                 reader.next_token();
                 reader.accept("keep");
-                self.gc_grace = parse_duration(reader, "how long tombstones stay")?;
+                self.gc_grace = parse_duration(reader, "a tombstone lifetime")?;
+                // Hints must expire before tombstones do; leave a 20 % margin.
                 self.hint_ttl = self.hint_ttl.min(Duration(self.gc_grace.0 * 4 / 5));
             }
             "hints" => {
                 reader.next_token();
                 reader.accept("keep");
-                self.hint_ttl = parse_duration(reader, "how long hints are kept")?;
+                self.hint_ttl = parse_duration(reader, "a hint lifetime")?;
             }
             "wait" => {
                 reader.next_token();
                 self.quorum_timeout =
-                    parse_duration(reader, "how long a coordinator waits for copies")?;
+                    parse_duration(reader, "a coordinator timeout")?;
             }
             "no" => {
                 reader.next_token();
-                match reader.word("read-repair, anti-entropy or hints")? {
+                match reader.word("`read-repair`, `anti-entropy` or `hints`")? {
                     "read-repair" => self.read_repair = false,
                     "read" if reader.accept("repair") => self.read_repair = false,
                     "anti-entropy" => self.anti_entropy_interval = None,
                     "hints" => self.hints = false,
                     other => {
                         return reader.fail(format!(
-                            "\"{other}\" is not one of: read-repair, anti-entropy, hints."
+                            "expected one of `read-repair`, `anti-entropy`, `hints`, found \
+                             `{other}`"
                         ));
                     }
                 }
             }
             _ => {
-                let count = reader.count("a number of nodes, or an option", 0, 1_000_000)?;
+                let count = reader.count("an option or a node count", 0, 1_000_000)?;
                 let unit = reader.peek_text();
                 reader.next_token();
                 match (unit, count) {
@@ -157,14 +159,16 @@ impl Spec {
                     }
                     ("nodes" | "node" | "replicas" | "replica" | "copies", _) => {
                         return reader.fail(format!(
-                            "A quorum store has 1 to {MAX_NODES} nodes, and 1 to {MAX_REPLICAS} replicas."
+                            "a quorum cluster must have 1 to {MAX_NODES} nodes and 1 to \
+                             {MAX_REPLICAS} replicas"
                         ));
                     }
                     (other, _) => {
                         return reader.fail(format!(
-                            "\"{other}\" is nothing that a quorum store has. It has: nodes, replicas, read 2, \
-                             write 2, lww, siblings, sloppy, anti-entropy every 1s, tombstones keep 10s, hints \
-                             keep 8s, wait 50ms, no read-repair, no anti-entropy, no hints, timeout, deadline."
+                            "unknown quorum option `{other}`; expected one of: nodes, replicas, \
+                             read 2, write 2, lww, siblings, sloppy, anti-entropy every 1s, \
+                             tombstones keep 10s, hints keep 8s, wait 50ms, no read-repair, no \
+                             anti-entropy, no hints, timeout, deadline"
                         ));
                     }
                 }
@@ -175,26 +179,26 @@ impl Spec {
 
     /// Parses `N=3`, `R=2` or `W=2`.
     fn parse_nrw(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let letter = reader.word("N, R or W")?;
+        let letter = reader.word("`N`, `R` or `W`")?;
         let target = match letter {
             "N" | "n" => None,
             "R" | "r" => Some(&mut self.read),
             "W" | "w" => Some(&mut self.write),
             _ => {
                 return reader.fail(format!(
-                    "\"{letter}\" is none of N, the copies of a key, R, those that a read waits for, and W, those \
-                     that a write waits for: N=3, R=2, W=2."
+                    "expected `N` (replicas), `R` (read quorum) or `W` (write quorum), found \
+                     `{letter}`; for example `N=3, R=2, W=2`"
                 ));
             }
         };
         reader.next_token();
         match target {
             None => {
-                let count = reader.count("how many copies a key has", 1, MAX_REPLICAS)?;
+                let count = reader.count("a replication factor", 1, MAX_REPLICAS)?;
                 self.replicas = count as u32;
             }
             Some(target) => {
-                *target = Some(parse_quorum_size(reader, "how many copies are waited for")?);
+                *target = Some(parse_quorum_size(reader, "a quorum size")?);
             }
         }
         Ok(())
@@ -204,24 +208,26 @@ impl Spec {
     pub fn validate(&self, reader: &mut Reader<'_, '_>, nodes: u32) -> ParseResult<()> {
         if self.replicas > nodes {
             return reader.fail(format!(
-                "{} copies of a key need as many nodes, and there are {nodes}.",
+                "the replication factor ({}) exceeds the node count ({nodes})",
                 self.replicas
             ));
         }
         if self.read_quorum().max(self.write_quorum()) > self.replicas {
             return reader.fail(format!(
-                "Nobody can wait for more copies than there are: {}.",
+                "the read or write quorum exceeds the replication factor ({})",
                 self.replicas
             ));
         }
         if self.hint_ttl >= self.gc_grace {
             return reader.fail(String::from(
-                "Hints must be given up before tombstones are: a hint could bring back what was deleted.",
+                "hints must expire before tombstones; otherwise a hint could resurrect a deleted \
+                 value",
             ));
         }
         if self.gc_grace < Duration(self.quorum_timeout.0.saturating_mul(MIN_GRACE_TIMEOUTS)) {
             return reader.fail(format!(
-                "Tombstones must stay for {MIN_GRACE_TIMEOUTS} waits at least: an older write may be under way."
+                "tombstones must be kept for at least {MIN_GRACE_TIMEOUTS} coordinator timeouts \
+                 (`wait`); an older write may still be in flight"
             ));
         }
         Ok(())
@@ -240,7 +246,7 @@ fn parse_quorum_size(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult
 fn parse_duration(reader: &mut Reader<'_, '_>, expected: &str) -> ParseResult<Duration> {
     let duration = reader.duration(expected)?;
     if duration < MIN_DURATION {
-        return reader.fail(format!("No shorter than {MIN_DURATION}."));
+        return reader.expected(&format!("{expected} of at least {MIN_DURATION}"));
     }
     Ok(duration)
 }
@@ -269,7 +275,7 @@ mod tests {
     fn parses_all_options() {
         let text = "5 nodes, 3 copies, read 1, write 3, lww, sloppy, no read repair, no hints, \
                     anti-entropy every 5s, tombstones keep 4s, wait 20ms";
-        let (spec, nodes) = parse(text).expect("it reads");
+        let (spec, nodes) = parse(text).expect("the options should parse");
         assert_eq!((nodes, spec.replicas, spec.read_quorum(), spec.write_quorum()), (5, 3, 1, 3));
         assert!(spec.lww && spec.sloppy && !spec.read_repair && !spec.hints);
         assert_eq!(
@@ -281,30 +287,30 @@ mod tests {
         let config = spec.node_config(Rc::new(Layout::new(&[], 3)), &[Bug::DropHints]);
         assert_eq!((config.spec, &config.bugs[..]), (spec, &[Bug::DropHints][..]));
         assert_eq!(parse("5 nodes, no read-repair").map(|(spec, _)| spec.read_repair), Ok(false));
-        let (plain, _) = parse("4 copies, 5 nodes").expect("it reads");
+        let (plain, _) = parse("4 copies, 5 nodes").expect("the options should parse");
         assert_eq!((plain.read_quorum(), plain.write_quorum()), (3, 3));
     }
 
     #[test]
     fn parses_nrw_notation() {
-        let (spec, nodes) = parse("5 nodes, N=3, R=1, W = 3, sloppy").expect("it reads");
+        let (spec, nodes) = parse("5 nodes, N=3, R=1, W = 3, sloppy").expect("the options should parse");
         assert_eq!((nodes, spec.replicas, spec.read_quorum(), spec.write_quorum()), (5, 3, 1, 3));
         let error = |text: &str| parse(text).map(|_| ()).unwrap_err();
         assert!(error("Q=3").contains("N=3, R=2, W=2"));
         assert!(error("N=9").contains("1 to 8"));
-        assert!(error("N=3, R=4").contains("more copies than there are"));
+        assert!(error("N=3, R=4").contains("exceeds the replication factor"));
     }
 
     #[test]
     fn rejects_invalid_options() {
         let error = |text: &str| parse(text).map(|_| ()).unwrap_err();
-        assert!(error("2 nodes").contains("need as many nodes"));
-        assert!(error("read 4").contains("more copies than there are"));
+        assert!(error("2 nodes").contains("exceeds the node count"));
+        assert!(error("read 4").contains("exceeds the replication factor"));
         assert!(error("hints keep 10s").contains("before tombstones"));
-        assert!(error("tombstones keep 300ms").contains("8 waits"));
-        assert!(error("no election").contains("is not one of"));
-        assert!(error("5 vnodes").contains("nothing that a quorum store has"));
-        assert!(error("anti-entropy every 1ms").contains("No shorter"));
+        assert!(error("tombstones keep 300ms").contains("8 coordinator timeouts"));
+        assert!(error("no election").contains("expected one of `read-repair`"));
+        assert!(error("5 vnodes").contains("unknown quorum option `vnodes`"));
+        assert!(error("anti-entropy every 1ms").contains("of at least 10ms"));
         assert!(error("9 replicas").contains("1 to 8"));
     }
 }

@@ -58,7 +58,8 @@ impl TestCluster {
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
             };
-            let config = ClientConfig::new((Duration::millis(150), Duration::seconds(1)), start);
+            let (timeout, deadline) = (Duration::millis(150), Duration::seconds(1));
+            let config = ClientConfig::new((timeout, deadline), start);
             let config = Config::Client(Rc::new(config));
             world.add(100 + client, config, DiskProfile::default());
         }
@@ -70,9 +71,9 @@ impl TestCluster {
         cluster
     }
 
-    fn apply(&mut self, apply: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    fn apply(&mut self, action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
         let mut out = Vec::new();
-        apply(&mut self.world, &mut out);
+        action(&mut self.world, &mut out);
         for event in out {
             match event.kind {
                 SimEventKind::Traced(NodeEvent::Lab(traced)) => {
@@ -101,10 +102,11 @@ impl TestCluster {
         self.apply(|world, out| {
             world.request(node, request, out);
         });
+        // Run past the client's deadline, so that the operation completes or times out.
         self.run(Duration::millis(1_300));
         match self.replies.get(before) {
             Some(Reply::Completed(outcome)) => outcome.clone(),
-            other => panic!("no end: {other:?}"),
+            other => panic!("the operation did not complete: {other:?}"),
         }
     }
 

@@ -33,10 +33,10 @@ pub(super) fn parse(
 ) -> ParseResult<(Vec<String>, RaftCommand)> {
     Ok(match keyword {
         "members" => {
-            let voters = reader.names("the names of nodes, such as n1 n2 n3")?;
+            let voters = reader.names("node names, such as `n1 n2 n3`")?;
             reader.accept(",");
             let learners = match reader.accept("learners") || reader.accept("learner") {
-                true => reader.names("the names of nodes")?,
+                true => reader.names("learner names")?,
                 false => Vec::new(),
             };
             (Vec::new(), RaftCommand::Members(voters, learners))
@@ -44,11 +44,11 @@ pub(super) fn parse(
         "transfer" => {
             reader.accept("leader");
             reader.accept("to");
-            let name = String::from(reader.word("the name of a node")?);
+            let name = String::from(reader.word("a node name")?);
             (Vec::new(), RaftCommand::Transfer(name))
         }
         _ => {
-            let names = reader.names("the names of nodes, such as n1 n2")?;
+            let names = reader.names("node names, such as `n1 n2`")?;
             (
                 names,
                 if keyword == "campaign" { RaftCommand::Campaign } else { RaftCommand::Compact },

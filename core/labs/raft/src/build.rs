@@ -101,7 +101,7 @@ impl Setup for Spec {
     type Command = admin::RaftCommand;
 
     fn parse(_: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
-        // Every replica holds every key.
+        // Every replica holds every key, so the placement strategy is only a placeholder.
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(Strategy::ring(128)));
         common
             .parse_options(reader, |reader, common| spec.parse_option(reader, &mut common.nodes))?;
@@ -165,8 +165,8 @@ impl Setup for Spec {
             }
         };
         Vec::from([
-            ReferenceSection::new("Ways to read", READ_MODES, read),
-            ReferenceSection::new("A replicated store", keywords::OPTIONS, option),
+            ReferenceSection::new("Read modes", READ_MODES, read),
+            ReferenceSection::new("Raft cluster options", keywords::OPTIONS, option),
         ])
     }
 

@@ -49,20 +49,20 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             let texts: Vec<String> = outcomes.iter().map(format_outcome).collect();
             texts.join(", ")
         }
-        Message::NotLeader { leader: Some(leader), .. } => format!("ask {}", nodes.name(*leader)),
-        Message::NotLeader { leader: None, .. } => String::from("not here"),
-        Message::JoinRequest { .. } => String::from("let me belong"),
-        Message::LeaveRequest => String::from("let me go"),
+        Message::NotLeader { leader: Some(leader), .. } => format!("redirect to {}", nodes.name(*leader)),
+        Message::NotLeader { leader: None, .. } => String::from("redirect, leader unknown"),
+        Message::JoinRequest { .. } => String::from("request to join the group"),
+        Message::LeaveRequest => String::from("request to leave the group"),
     }
 }
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::MembershipRetry => "say hello",
-        Timer::Resend => "send again what was not answered",
-        Timer::NextOperation => "the next operation",
-        Timer::Timeout(_) => "no answer yet",
+        Timer::MembershipRetry => "join or leave request due",
+        Timer::Resend => "retransmission timeout",
+        Timer::NextOperation => "next operation due",
+        Timer::Timeout(_) => "request timeout",
         Timer::Raft(timer) => raft::display::timer(timer),
     }
 }
@@ -72,17 +72,17 @@ pub fn request(request: &Request) -> String {
     match request {
         Request::Get(key) => format!("get {}", key.text()),
         Request::Put(key, value) => format!("put {} {}", key.text(), value.format()),
-        Request::SetWorkload(Some(_)) => String::from("work"),
-        Request::SetWorkload(None) => String::from("stop working"),
+        Request::SetWorkload(Some(_)) => String::from("start workload"),
+        Request::SetWorkload(None) => String::from("stop workload"),
         Request::Leave => String::from("leave"),
         Request::Batch(ops, _) => {
             let ops: Vec<String> = ops.iter().map(format_op).collect();
             ops.join(" and ")
         }
-        Request::Admin(LeaderCommand::Members(..)) => String::from("change the members"),
-        Request::Admin(LeaderCommand::Transfer(_)) => String::from("hand leadership over"),
-        Request::Campaign => String::from("stand for election"),
-        Request::Compact => String::from("make a snapshot"),
+        Request::Admin(LeaderCommand::Members(..)) => String::from("change membership"),
+        Request::Admin(LeaderCommand::Transfer(_)) => String::from("transfer leadership"),
+        Request::Campaign => String::from("start an election"),
+        Request::Compact => String::from("take a snapshot"),
     }
 }
 
@@ -92,28 +92,28 @@ pub fn event(event: &ReplicaEvent, nodes: &NodeTable) -> EventDescription {
         ReplicaEvent::Raft(event) => raft::display::note(event, nodes),
         ReplicaEvent::Applied { index, is_duplicate, .. } => {
             let text = match is_duplicate {
-                true => format!("entry {} was applied before: nothing is done", index.0),
-                false => format!("entry {} is applied", index.0),
+                true => format!("skips entry {}: duplicate command", index.0),
+                false => format!("applies entry {}", index.0),
             };
             (TimelineLane::Network, "applied", text)
         }
         ReplicaEvent::Restored { index, items, .. } => (
             TimelineLane::Network,
             "restored",
-            format!("its store is as of entry {}: {}", index.0, pluralize(items.len(), "key")),
+            format!("restores its store from the snapshot at index {}: {}", index.0, pluralize(items.len(), "key")),
         ),
         ReplicaEvent::CommandRejected(reason) => {
             let reason = match reason {
                 RaftError::Members(reason) => reason.message(),
-                RaftError::NotVoter => "that node has no vote, so it cannot lead",
-                RaftError::Transferring => "the lead was being handed over all the time",
-                RaftError::NotLeader(_) => "it does not lead",
-                RaftError::Busy | RaftError::Full => "other changes were under way all the time",
+                RaftError::NotVoter => "the node is not a voter and cannot become leader",
+                RaftError::Transferring => "timed out waiting for a leadership transfer",
+                RaftError::NotLeader(_) => "the node is not the leader",
+                RaftError::Busy | RaftError::Full => "timed out waiting for other changes to complete",
             };
-            (TimelineLane::Protocol, "refused", format!("does not do it: {reason}"))
+            (TimelineLane::Protocol, "refused", format!("rejects the command: {reason}"))
         }
         ReplicaEvent::TooStale { .. } => {
-            (TimelineLane::Network, "too-stale", String::from("is too far behind to answer"))
+            (TimelineLane::Network, "too-stale", String::from("rejects the read: staleness bound exceeded"))
         }
     };
     EventDescription::new(lane, kind, text)

@@ -70,15 +70,14 @@ struct EntryTracker<'a> {
 
 impl<'a> EntryTracker<'a> {
     fn new(nodes: &'a NodeTable) -> Self {
-        let none = Vec::new;
         Self {
             nodes,
             index: 0,
             term: 0,
-            holders: none(),
-            acked: none(),
-            committed: none(),
-            applied: none(),
+            holders: Vec::new(),
+            acked: Vec::new(),
+            committed: Vec::new(),
+            applied: Vec::new(),
         }
     }
 
@@ -97,7 +96,7 @@ impl<'a> EntryTracker<'a> {
                 let entry = entries.get(usize::try_from(offset).ok()?)?;
                 if entry.term.0 != self.term {
                     self.holders.retain(|other| *other != node);
-                    return has_entry.then(|| String::from("holds another entry in its place"));
+                    return has_entry.then(|| String::from("overwrites the entry with a conflicting one"));
                 }
                 if has_entry {
                     return None;
@@ -105,14 +104,14 @@ impl<'a> EntryTracker<'a> {
                 let first = self.holders.is_empty();
                 self.holders.push(node);
                 Some(String::from(match first {
-                    true => "proposes it, as the leader of its term",
-                    false => "has it in its log",
+                    true => "proposes the entry as leader",
+                    false => "appends the entry to its log",
                 }))
             }
             (Some(ReplicaEvent::Raft(raft::RaftEvent::Truncated { after })), _) if has_entry => {
                 (after.0 < self.index).then(|| {
                     self.holders.retain(|other| *other != node);
-                    String::from("cuts it off its log")
+                    String::from("truncates the entry from its log")
                 })
             }
             (Some(ReplicaEvent::Raft(raft::RaftEvent::Committed { upto, .. })), _) => {
@@ -122,11 +121,11 @@ impl<'a> EntryTracker<'a> {
                 self.committed.push(node);
                 let suffix = match upto.0 - self.index {
                     0 => String::new(),
-                    more => format!(", with {more} behind it"),
+                    more => format!(" (along with {more} after it)"),
                 };
                 Some(match is_leader {
-                    true => format!("commits it{suffix}: a majority has it on disk"),
-                    false => format!("learns that it is committed{suffix}"),
+                    true => format!("commits the entry{suffix}: durable on a quorum"),
+                    false => format!("learns that the entry is committed{suffix}"),
                 })
             }
             (Some(ReplicaEvent::Applied { index, is_duplicate, .. }), _)
@@ -135,9 +134,9 @@ impl<'a> EntryTracker<'a> {
                 let was_applied = self.applied.contains(&node);
                 self.applied.push(node);
                 Some(String::from(match (is_duplicate, was_applied) {
-                    (true, _) => "passes over it: done before",
-                    (false, true) => "applies it anew, after a restart",
-                    (false, false) => "applies it",
+                    (true, _) => "skips the entry as a duplicate command",
+                    (false, true) => "reapplies the entry after a restart",
+                    (false, false) => "applies the entry",
                 }))
             }
             (_, SimEventKind::Delivered { from }) if is_leader && !self.acked.contains(from) => {
@@ -150,7 +149,7 @@ impl<'a> EntryTracker<'a> {
                     return None;
                 }
                 self.acked.push(*from);
-                Some(format!("hears that {} has it on its disk", self.nodes.name(*from)))
+                Some(format!("receives an acknowledgement from {}", self.nodes.name(*from)))
             }
             _ => None,
         }

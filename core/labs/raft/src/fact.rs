@@ -33,19 +33,19 @@ pub fn pending_reason(cluster: ClusterView<'_, Process>, goal: &CommandGoal) -> 
         most_advanced.is_some_and(|member| member.raft().members().contains(node))
     };
     let reason = || match has_leader {
-        true => String::from("the leader has not come to it"),
-        false => String::from("nobody leads"),
+        true => String::from("the leader has not executed it yet"),
+        false => String::from("there is no leader"),
     };
     let command = match goal {
         CommandGoal::Join(node) => match replica(*node) {
             Some(member) => return member.has_membership_request(*node).then(reason),
-            None => return (!is_member(*node)).then(|| String::from("it is off")),
+            None => return (!is_member(*node)).then(|| String::from("the node is down")),
         },
         CommandGoal::Leave(node) => match replica(*node) {
             _ if !is_member(*node) => return None,
             Some(member) if member.is_leaving() => return Some(reason()),
-            Some(_) => return Some(String::from("it does not ask any more")),
-            None => return Some(String::from("it is off")),
+            Some(_) => return Some(String::from("the node is no longer requesting to leave")),
+            None => return Some(String::from("the node is down")),
         },
         CommandGoal::Weight(..)
         | CommandGoal::Split(_)
@@ -305,7 +305,7 @@ fn crashed_view(cluster: ClusterView<'_, Process>, id: NodeId, empty: ReplicaVie
 
 fn entry_view(index: u64, term: u32, data: &EntryData<Kv>, digest: u64) -> LogEntryView {
     let (kind, text) = match data {
-        EntryData::Noop => (EntryKind::NoOp, String::from("a new leader's first entry")),
+        EntryData::Noop => (EntryKind::NoOp, String::from("no-op of a new leader")),
         EntryData::Members(members) => match members.voters.len() {
             1 => (EntryKind::Members, String::from("1 voter")),
             count => (EntryKind::Members, format!("{count} voters")),
@@ -326,10 +326,10 @@ pub fn state_fields(process: &Process, nodes: &NodeTable) -> Vec<(String, String
         Process::Replica(replica) => replica_fields(replica, nodes),
         Process::Client(client) => {
             let target = client.router().target();
-            let target = target.map_or_else(|| String::from("anybody"), |node| nodes.name(node));
+            let target = target.map_or_else(|| String::from("any replica"), |node| nodes.name(node));
             alloc::vec![
-                line("Asks", target),
-                line("Waits for", format!("{} answers", client.pending_count())),
+                line("Target", target),
+                line("Pending operations", client.pending_count().to_string()),
             ]
         }
     }
@@ -339,7 +339,7 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)>
     let raft = replica.raft();
     let line = |label: &str, value: String| (String::from(label), value);
     let name =
-        |node: Option<NodeId>| node.map_or_else(|| String::from("nobody"), |node| nodes.name(node));
+        |node: Option<NodeId>| node.map_or_else(|| String::from("none"), |node| nodes.name(node));
     let mut lines = alloc::vec![
         line("Role", String::from(raft.role().name())),
         line("Term", raft.term().0.to_string()),
@@ -349,16 +349,16 @@ fn replica_fields(replica: &Replica, nodes: &NodeTable) -> Vec<(String, String)>
         line("Committed", raft.commit().0.to_string()),
         line("Applied", replica.applied().0.to_string()),
         line("Members", format_membership(raft.members(), nodes)),
-        line("Holds", pluralize(replica.store().items().count(), "key")),
-        line("Remembers", format!("{} clients", replica.store().session_count())),
+        line("Stored", pluralize(replica.store().items().count(), "key")),
+        line("Client sessions", replica.store().session_count().to_string()),
     ];
     if raft.needs_readmission() {
-        let text = "its disk lost what it had acknowledged: it neither votes nor counts until it is let in again";
-        lines.push(line("Shut out", String::from(text)));
+        let text = "lost acknowledged data; neither votes nor counts toward a quorum until readmitted";
+        lines.push(line("Excluded", String::from(text)));
     }
     for (node, progress) in raft.progress() {
         let text = format!("matchIndex {}, nextIndex {}", progress.matched.0, progress.next.0);
-        lines.push((format!("Knows of {}", nodes.name(*node)), text));
+        lines.push((format!("Progress of {}", nodes.name(*node)), text));
     }
     lines
 }
@@ -368,6 +368,6 @@ pub fn describe_disk(_: &Config, durable: &raft::Durable<Kv>) -> Option<String> 
     let (base, last_index) = (durable.log.base().index.0, durable.log.last().index.0);
     Some(match base {
         0 => format!("{last_index} entries"),
-        base => format!("a snapshot up to {base}, entries up to {last_index}"),
+        base => format!("snapshot up to index {base}, log up to index {last_index}"),
     })
 }

@@ -1,8 +1,8 @@
 //! Exposes Raft's safety invariants to scenario expectations.
 //!
 //! The monitor inspects disks as well as trace events, because a buggy node or a disk that fakes
-//! syncs can misreport its state. It also records each disk's committed prefix in the ledger, which
-//! detects lost keys.
+//! syncs can misreport its state. It also records each disk's committed prefix in the ledger, the
+//! runtime's record of which node holds which write, which is used to detect lost keys.
 
 use super::kv::Kv;
 use super::{Config, Process, ReplicaEvent};
@@ -29,9 +29,12 @@ pub enum RaftKvInvariant {
 
 /// Checks one cluster's invariants after each event.
 #[derive(Clone, Debug, Default)]
-pub struct RaftMonitor(Box<check::RaftChecker>);
+pub struct RaftMonitor {
+    checker: Box<check::RaftChecker>,
+}
 
 impl RaftMonitor {
+    /// Passes a trace event to the checker. Returns whether the ledger changed.
     fn on_event(
         &mut self,
         meta: EventMeta,
@@ -42,8 +45,8 @@ impl RaftMonitor {
         let EventMeta { at, seq, node } = meta;
         match event {
             ReplicaEvent::Raft(event) => {
-                let committed = self.0.committed();
-                self.0.observe(at, seq, node, event);
+                let committed = self.checker.committed();
+                self.checker.observe(at, seq, node, event);
                 let raft::RaftEvent::Committed { upto, counted: quorum_members } = event else {
                     return false;
                 };
@@ -51,7 +54,7 @@ impl RaftMonitor {
                     self.check_commit_durability(meta, *upto, members, cluster);
                 }
                 // Newly committed entries may have reached the disks earlier.
-                let advanced = self.0.committed() > committed;
+                let advanced = self.checker.committed() > committed;
                 let nodes = cluster.nodes().take_while(|_| advanced);
                 nodes.fold(false, |quorum_members, node| {
                     self.update_ledger(node, cluster, common) | quorum_members
@@ -59,13 +62,14 @@ impl RaftMonitor {
             }
             ReplicaEvent::Applied { index, digest, .. }
             | ReplicaEvent::Restored { index, digest, .. } => {
-                self.0.on_applied(at, seq, node, *index, *digest);
+                self.checker.on_applied(at, seq, node, *index, *digest);
                 false
             }
             ReplicaEvent::TooStale { .. } | ReplicaEvent::CommandRejected(_) => false,
         }
     }
 
+    /// Passes a restart or disk fault to the checker. Returns whether the ledger changed.
     fn on_fault(
         &mut self,
         node: NodeId,
@@ -74,9 +78,9 @@ impl RaftMonitor {
         common: &mut CommonMetrics,
     ) -> bool {
         match fault {
-            Fault::Started => self.0.on_started(node),
-            Fault::Wiped => self.0.on_wiped(node),
-            Fault::Unsynced { .. } => self.0.on_disk_lied(node),
+            Fault::Started => self.checker.on_started(node),
+            Fault::Wiped => self.checker.on_wiped(node),
+            Fault::Unsynced { .. } => self.checker.on_disk_lied(node),
             Fault::Torn { .. } | Fault::Corrupted => {}
             _ => return false,
         }
@@ -85,9 +89,9 @@ impl RaftMonitor {
 
     fn on_write_completed(&mut self, node: NodeId, cluster: &ClusterView<'_, Process>) {
         let Some(disk) = cluster.durable(node) else { return };
-        self.0.on_persisted(node, disk.log.last());
+        self.checker.on_persisted(node, disk.log.last());
         if cluster.disk(node).durability_lag.is_some() {
-            self.0.on_disk_lied(node);
+            self.checker.on_disk_lied(node);
         }
     }
 
@@ -108,8 +112,8 @@ impl RaftMonitor {
         let acknowledged = cluster.acknowledged_durable(node);
         let disk = acknowledged.as_ref().unwrap_or(disk);
         let upto = match disk.corruption == Corruption::default() {
-            true => self.0.committed_prefix(disk),
-            false => self.0.committed_prefix(&disk.recover().durable),
+            true => self.checker.committed_prefix(disk),
+            false => self.checker.committed_prefix(&disk.recover().durable),
         };
         if common.ledger.durable_index(node) == Some(upto.0) {
             return false;
@@ -137,7 +141,7 @@ impl RaftMonitor {
                 disk.replica == Some(members.replica_of(voter)) && disk.covers(entry_id)
             })
         };
-        self.0.check_durability(at, seq, node, entry_id, members, has_entry);
+        self.checker.check_durability(at, seq, node, entry_id, members, has_entry);
     }
 }
 
@@ -149,7 +153,7 @@ impl Monitor<Process> for RaftMonitor {
         cluster: &ClusterView<'_, Process>,
         common: &mut CommonMetrics,
     ) -> MonitorResult {
-        let violations_before = self.0.violation_count();
+        let violations_before = self.checker.violation_count();
         let changed = match observation {
             Observation::Client(_) => return MonitorResult::default(),
             Observation::Lab(event) => self.on_event(meta, event, cluster, common),
@@ -160,7 +164,7 @@ impl Monitor<Process> for RaftMonitor {
             Observation::Fault(fault) => self.on_fault(meta.node, fault, cluster, common),
         };
         MonitorResult {
-            violated: self.0.violation_count() != violations_before,
+            violated: self.checker.violation_count() != violations_before,
             metrics_changed: changed,
         }
     }
@@ -170,7 +174,7 @@ type RaftCheckInput<'p> = CheckInput<'p, RaftMonitor, super::metrics::RaftMetric
 
 impl RaftKvInvariant {
     fn first_violation(self, input: RaftCheckInput<'_>) -> Option<&check::Violation> {
-        let mut violations = input.monitor.0.violations().iter();
+        let mut violations = input.monitor.checker.violations().iter();
         match self {
             Self::Agreement => violations.next(),
             Self::Single(law) => violations.find(|violation| violation.invariant == law),
@@ -182,15 +186,15 @@ impl Invariant<Process> for RaftKvInvariant {
     fn from_keyword(keyword: &str) -> Option<Self> {
         Some(Self::Single(match keyword {
             "agreement" => return Some(Self::Agreement),
-            "one-leader" => check::RaftInvariant::ElectionSafety,
+            "election-safety" => check::RaftInvariant::ElectionSafety,
             "one-vote" => check::RaftInvariant::OneVote,
-            "leader-appends" => check::RaftInvariant::LeaderAppendOnly,
+            "leader-append-only" => check::RaftInvariant::LeaderAppendOnly,
             "log-matching" => check::RaftInvariant::LogMatching,
-            "leader-complete" => check::RaftInvariant::LeaderCompleteness,
-            "same-state" => check::RaftInvariant::StateMachineSafety,
-            "committed-stays" => check::RaftInvariant::CommitStability,
-            "no-way-back" => check::RaftInvariant::Monotonicity,
-            "stored" => check::RaftInvariant::Durability,
+            "leader-completeness" => check::RaftInvariant::LeaderCompleteness,
+            "state-machine-safety" => check::RaftInvariant::StateMachineSafety,
+            "committed-entries-retained" => check::RaftInvariant::CommitStability,
+            "monotonic-term-and-commit" => check::RaftInvariant::Monotonicity,
+            "majority-durable" => check::RaftInvariant::Durability,
             "same-digest" => check::RaftInvariant::ReplicaConsistency,
             _ => return None,
         }))
@@ -207,9 +211,9 @@ impl Invariant<Process> for RaftKvInvariant {
     }
 
     fn vacuous_reason(self, input: RaftCheckInput<'_>) -> Option<&'static str> {
-        let coverage = input.monitor.0.coverage();
+        let coverage = input.monitor.checker.coverage();
         let (message, exercised) = match self {
-            Self::Agreement => ("nothing was agreed on", coverage.commits > 0),
+            Self::Agreement => ("no entry was committed", coverage.commits > 0),
             Self::Single(law) => law.exercised(&coverage),
         };
         (!exercised && self.holds(input)).then_some(message)
@@ -223,7 +227,7 @@ impl Invariant<Process> for RaftKvInvariant {
                 resolve_node_ids(&first.message, nodes)
             );
         }
-        let coverage = || inputs.iter().map(|input| input.monitor.0.coverage());
+        let coverage = || inputs.iter().map(|input| input.monitor.checker.coverage());
         let leaders: u64 = coverage().map(|coverage| u64::from(coverage.leaders)).sum();
         let commits: u64 = coverage().map(|coverage| coverage.commits).sum();
         let election = if leaders == 1 { "election" } else { "elections" };

@@ -20,6 +20,11 @@ use shardlab_storage::{CowMap, Item, Key, Value, Version};
 /// Identifies one incarnation of a client.
 pub type ClientId = u64;
 
+/// Simulated size of a command's session ID and sequence number.
+const COMMAND_HEADER_BYTES: u64 = 12;
+/// Simulated size of one session table entry in a snapshot.
+const SESSION_ENTRY_BYTES: u64 = 20;
+
 /// An atomic batch of operations.
 #[derive(Debug, PartialEq, Serialize, Deserialize)]
 pub struct Command {
@@ -34,7 +39,7 @@ pub struct Command {
 impl Command {
     #[must_use]
     pub fn new(session: ClientId, seq: u32, ops: Rc<[Op]>) -> Self {
-        let bytes = 12 + ops.iter().map(Op::bytes).sum::<u64>();
+        let bytes = COMMAND_HEADER_BYTES + ops.iter().map(Op::bytes).sum::<u64>();
         let digest = StableHasher::of(&(session, seq, &ops));
         Self { session, seq, ops, bytes, digest }
     }
@@ -55,6 +60,7 @@ pub struct KvStore {
     /// The latest sequence number and result of each client.
     sessions: BTreeMap<ClientId, (u32, CommandResult)>,
     bytes: u64,
+    /// Hash chain over the executed commands and their log indexes.
     history_digest: u64,
     /// Wrapping sum of the hashes of all items and sessions, maintained incrementally.
     checksum: u64,
@@ -156,13 +162,13 @@ impl KvStore {
         ApplyResult::Executed(result)
     }
 
-    fn apply_op(&mut self, index: Index, apply_op: &Op) -> Outcome {
-        if let OpKind::Scan(count) = apply_op.verb {
-            return self.scan(&apply_op.key, count);
+    fn apply_op(&mut self, index: Index, op: &Op) -> Outcome {
+        if let OpKind::Scan(count) = op.verb {
+            return self.scan(&op.key, count);
         }
-        let current = self.get(&apply_op.key).map(|item| &item.value);
-        let Some(value) = apply_op.new_value(current) else { return self.lookup(&apply_op.key) };
-        let item = Item { key: apply_op.key.clone(), version: Version(index.0), value };
+        let current = self.get(&op.key).map(|item| &item.value);
+        let Some(value) = op.new_value(current) else { return self.lookup(&op.key) };
+        let item = Item { key: op.key.clone(), version: Version(index.0), value };
         self.put(item.clone());
         Outcome::Written(Rc::new(item))
     }
@@ -190,7 +196,7 @@ impl Payload for Kv {
     }
 
     fn state_bytes(state: &Rc<KvStore>) -> u64 {
-        state.bytes + 20 * state.sessions.len() as u64
+        state.bytes + SESSION_ENTRY_BYTES * state.sessions.len() as u64
     }
 
     fn state_digest(state: &Rc<KvStore>) -> u64 {
@@ -260,7 +266,7 @@ mod tests {
         let append = |seq| (seq, make_op(OpKind::Append, "x", text("a"), None));
         let (seq, first) = append(1);
         let ApplyResult::Executed(result) = apply_one(&mut store, seq, first.clone()) else {
-            panic!()
+            panic!("the command should execute")
         };
         assert_eq!(apply_one(&mut store, seq, first.clone()), ApplyResult::Duplicate(result));
         assert!(matches!(apply_one(&mut store, 2, append(2).1), ApplyResult::Executed(_)));
@@ -281,11 +287,11 @@ mod tests {
         let ApplyResult::Executed(written) =
             apply_one(&mut store, 2, swap(Some(Value::Tombstone), "a"))
         else {
-            panic!()
+            panic!("the command should execute")
         };
         assert!(matches!(written[0], Outcome::Written(_)));
         let ApplyResult::Executed(written) = apply_one(&mut store, 3, swap(text("a"), "b")) else {
-            panic!()
+            panic!("the command should execute")
         };
         assert!(matches!(written[0], Outcome::Written(_)));
     }
@@ -299,7 +305,7 @@ mod tests {
         ]);
         let ApplyResult::Executed(result) = store.apply(Index(1), &Command::new(1, 1, ops), true)
         else {
-            panic!()
+            panic!("the command should execute")
         };
         assert!(result.iter().all(|outcome| *outcome == Outcome::Refused));
         assert_eq!(store.get(&Key::new("x")), None);

@@ -62,7 +62,12 @@ pub struct ClientRequest {
     pub min_index: Index,
 }
 
+// Simulated wire sizes.
 const HEADER_BYTES: u64 = 40;
+/// The fields of a client request other than its operations.
+const REQUEST_OVERHEAD_BYTES: u64 = 16;
+/// The body of a redirect, join request or leave request.
+const CONTROL_BYTES: u64 = 8;
 
 impl Message {
     /// Simulated wire size.
@@ -71,9 +76,9 @@ impl Message {
         HEADER_BYTES
             + match self {
                 Self::Raft(message) => message.bytes(),
-                Self::ClientRequest(request) => 16 + request.ops.iter().map(Op::bytes).sum::<u64>(),
+                Self::ClientRequest(request) => REQUEST_OVERHEAD_BYTES + request.ops.iter().map(Op::bytes).sum::<u64>(),
                 Self::ClientReply { outcomes, .. } => outcomes.iter().map(Outcome::bytes).sum(),
-                Self::NotLeader { .. } | Self::JoinRequest { .. } | Self::LeaveRequest => 8,
+                Self::NotLeader { .. } | Self::JoinRequest { .. } | Self::LeaveRequest => CONTROL_BYTES,
             }
     }
 
@@ -96,10 +101,10 @@ impl Message {
             Self::Raft(message) => message.kind(),
             Self::ClientRequest(request) if request.read_mode.is_some() => "read",
             Self::ClientRequest(_) => "write",
-            Self::ClientReply { .. } => "answer",
-            Self::NotLeader { .. } => "elsewhere",
-            Self::JoinRequest { .. } => "admit",
-            Self::LeaveRequest => "release",
+            Self::ClientReply { .. } => "response",
+            Self::NotLeader { .. } => "not leader",
+            Self::JoinRequest { .. } => "join",
+            Self::LeaveRequest => "leave",
         }
     }
 

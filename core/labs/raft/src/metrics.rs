@@ -5,7 +5,7 @@ use super::message::ReplicaEvent;
 use alloc::collections::BTreeMap;
 use shardlab_base::number::Number;
 use shardlab_base::{NodeId, Time};
-use shardlab_raft::{RaftEvent as Log, Role};
+use shardlab_raft::{RaftEvent, Role};
 use shardlab_runtime::lab::{LeadershipChange, MetricsCollector};
 use shardlab_runtime::metric::CommonMetrics;
 
@@ -23,8 +23,19 @@ pub struct RaftMetrics {
     pub peak_log_len: u64,
     /// Commands skipped by deduplication, summed over all nodes.
     pub duplicate_commands: u64,
-    /// Snapshot index and last index of each node's log.
-    log_bounds: BTreeMap<NodeId, (u64, u64)>,
+    log_bounds: BTreeMap<NodeId, LogBounds>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+struct LogBounds {
+    snapshot_index: u64,
+    last_index: u64,
+}
+
+impl LogBounds {
+    fn entry_count(&self) -> u64 {
+        self.last_index.saturating_sub(self.snapshot_index)
+    }
 }
 
 impl MetricsCollector for RaftMetrics {
@@ -60,10 +71,10 @@ impl MetricsCollector for RaftMetrics {
 
     fn leadership_change(event: &ReplicaEvent) -> Option<LeadershipChange> {
         match event {
-            ReplicaEvent::Raft(Log::RoleChanged { role: Role::Leader, term, .. }) => {
+            ReplicaEvent::Raft(RaftEvent::RoleChanged { role: Role::Leader, term, .. }) => {
                 Some(LeadershipChange::Elected(term.0))
             }
-            ReplicaEvent::Raft(Log::RoleChanged { .. }) => Some(LeadershipChange::SteppedDown),
+            ReplicaEvent::Raft(RaftEvent::RoleChanged { .. }) => Some(LeadershipChange::SteppedDown),
             _ => None,
         }
     }
@@ -87,59 +98,60 @@ impl MetricsCollector for RaftMetrics {
             "snapshots" => Number::count(sum(|m| m.snapshots_taken)),
             "installed" => Number::count(sum(|m| m.snapshots_installed)),
             "log" => Number::count(max(|m| m.peak_log_len)),
-            "repeated" => Number::count(sum(|m| m.duplicate_commands)),
+            "deduplicated" => Number::count(sum(|m| m.duplicate_commands)),
             _ => return None,
         })
     }
 }
 
 impl RaftMetrics {
-    fn record_raft_event(&mut self, node: NodeId, at: Time, event: &Log<Kv>) {
+    fn record_raft_event(&mut self, node: NodeId, at: Time, event: &RaftEvent<Kv>) {
         match event {
-            Log::RoleChanged { role, term, .. } => {
+            RaftEvent::RoleChanged { role, term, .. } => {
                 self.elections += u64::from(*role == Role::Leader);
                 self.max_term = self.max_term.max(u64::from(term.0));
             }
-            Log::Appended { after, entries } => {
+            RaftEvent::Appended { after, entries } => {
                 let log_bounds = self.log_bounds.entry(node).or_default();
-                log_bounds.1 = after.0 + entries.len() as u64;
+                log_bounds.last_index = after.0 + entries.len() as u64;
                 self.peak_log_len =
-                    self.peak_log_len.max(log_bounds.1.saturating_sub(log_bounds.0));
+                    self.peak_log_len.max(log_bounds.entry_count());
             }
-            Log::Truncated { after } => {
+            RaftEvent::Truncated { after } => {
                 self.truncations += 1;
-                self.log_bounds.entry(node).or_default().1 = after.0;
+                self.log_bounds.entry(node).or_default().last_index = after.0;
             }
-            Log::Committed { upto, .. } => {
+            RaftEvent::Committed { upto, .. } => {
                 if upto.0 > self.commit_index {
                     self.commit_index = upto.0;
                     self.last_commit_at = at;
                 }
             }
-            Log::Compacted { last_included: mark, .. } => {
+            RaftEvent::Compacted { last_included, .. } => {
                 self.snapshots_taken += 1;
-                self.log_bounds.entry(node).or_default().0 = mark.index.0;
+                self.log_bounds.entry(node).or_default().snapshot_index = last_included.index.0;
             }
-            Log::SnapshotInstalled { last_included: mark, .. } => {
+            RaftEvent::SnapshotInstalled { last_included, .. } => {
                 self.snapshots_installed += 1;
-                self.log_bounds.insert(node, (mark.index.0, mark.index.0));
+                let index = last_included.index.0;
+                self.log_bounds.insert(node, LogBounds { snapshot_index: index, last_index: index });
             }
-            Log::Voted { .. }
-            | Log::Members { .. }
-            | Log::Transferring { .. }
-            | Log::TransferAborted
-            | Log::QuorumLost { .. }
-            | Log::SnapshotSent { .. }
-            | Log::DiskLost { .. }
-            | Log::FollowerLostData { .. }
-            | Log::CommitConflict { .. } => {}
+            RaftEvent::Voted { .. }
+            | RaftEvent::Members { .. }
+            | RaftEvent::Transferring { .. }
+            | RaftEvent::TransferAborted
+            | RaftEvent::QuorumLost { .. }
+            | RaftEvent::SnapshotSent { .. }
+            | RaftEvent::DiskLost { .. }
+            | RaftEvent::FollowerLostData { .. }
+            | RaftEvent::CommitConflict { .. } => {}
         }
     }
 
     /// Current number of entries in the longest log.
     #[must_use]
     pub fn longest_log_len(&self) -> u64 {
-        let lengths = self.log_bounds.values().map(|(base, end)| end.saturating_sub(*base));
+        let lengths = self.log_bounds.values().map(LogBounds::entry_count);
         lengths.max().unwrap_or(0)
     }
 }

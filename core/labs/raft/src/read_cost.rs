@@ -24,6 +24,7 @@ impl ReadAttribution<ReplicaEvent> for Process {
             Message::JoinRequest { .. } | Message::LeaveRequest => MessageRole::Other,
             Message::Raft(message) => match &message.body {
                 Body::ReadIndex { .. } | Body::ReadIndexReply { .. } => MessageRole::Read,
+                // Numbered heartbeat rounds confirm leadership for ReadIndex reads.
                 Body::Heartbeat { round: 1.., .. } => MessageRole::Round,
                 Body::Append { entries, .. } => MessageRole::Partial(read_share(entries)),
                 Body::Heartbeat { .. }

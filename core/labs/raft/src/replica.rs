@@ -75,6 +75,7 @@ tagged!(LeaderCommand {
 #[derive(Clone, Debug)]
 pub struct Replica {
     config: Rc<ReplicaConfig>,
+    /// The Raft node and the store to which it applies committed entries.
     log: raft::Replica<Kv>,
     proposals: Vec<PendingProposal>,
     reads: Vec<PendingRead>,
@@ -184,8 +185,8 @@ impl Replica {
         self.process_ready(ctx);
     }
 
-    fn handle_request(&mut self, handle_request: Request, ctx: &mut ProcessContext<'_>) {
-        match handle_request {
+    fn handle_request(&mut self, request: Request, ctx: &mut ProcessContext<'_>) {
+        match request {
             Request::Admin(command) => {
                 self.pending_command = Some((command, ctx.now));
                 self.last_rejection = None;
@@ -230,17 +231,17 @@ impl Replica {
     fn handle_client_request(
         &mut self,
         client: NodeId,
-        handle_client_request: &Rc<ClientRequest>,
+        request: &Rc<ClientRequest>,
         ctx: &mut ProcessContext<'_>,
     ) {
         if self.proposals.len() + self.reads.len() >= MAX_PENDING_REQUESTS {
-            self.redirect(client, handle_client_request.op, ctx);
-        } else if handle_client_request.read_mode == Some(ReadMode::Log)
-            || handle_client_request.read_mode.is_none()
+            self.redirect(client, request.op, ctx);
+        } else if request.read_mode == Some(ReadMode::Log)
+            || request.read_mode.is_none()
         {
-            self.propose(client, handle_client_request, ctx);
+            self.propose(client, request, ctx);
         } else {
-            self.start_read(client, handle_client_request, ctx);
+            self.start_read(client, request, ctx);
         }
     }
 
@@ -324,8 +325,8 @@ impl Replica {
         self.reads.push(read);
     }
 
-    fn reply(&self, client: NodeId, op: u32, reply: CommandResult, ctx: &mut ProcessContext<'_>) {
-        ctx.send(client, Message::ClientReply { op, outcomes: reply, index: self.applied() });
+    fn reply(&self, client: NodeId, op: u32, outcomes: CommandResult, ctx: &mut ProcessContext<'_>) {
+        ctx.send(client, Message::ClientReply { op, outcomes, index: self.applied() });
     }
 
     /// Runs after every input: applies committed entries, replies to clients, compacts the log and
@@ -441,6 +442,7 @@ impl Replica {
     }
 }
 
+/// Packs the node ID and the low 32 bits of the incarnation number into a session ID.
 #[must_use]
 pub fn session_id(node: NodeId, incarnation: u64) -> ClientId {
     u64::from(node.0) << 32 | incarnation & 0xffff_ffff

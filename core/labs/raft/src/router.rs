@@ -44,6 +44,7 @@ pub struct PendingRequest {
     redirects: u32,
 }
 
+/// A client follows leader hints immediately, but backs off once per this many redirects.
 const REDIRECTS_PER_BACKOFF: u32 = 3;
 const REDIRECT_BACKOFF: Duration = Duration::millis(20);
 impl LeaderRouter {
@@ -87,6 +88,7 @@ impl Router for LeaderRouter {
         let session = session_id(ctx.id, ctx.rng.next_u64());
         let (target, value_cache) = (None, ValueCache::default());
         let (last_write_index, last_seen_index) = (Index(0), Index(0));
+        let initial_op_number = 0;
         (
             Self {
                 config: config.clone(),
@@ -96,7 +98,7 @@ impl Router for LeaderRouter {
                 last_seen_index,
                 value_cache,
             },
-            0,
+            initial_op_number,
         )
     }
 

@@ -86,7 +86,7 @@ impl Spec {
             "heartbeat" => {
                 reader.next_token();
                 self.heartbeat_interval =
-                    reader.duration("how often the leader says that it is there")?;
+                    reader.duration("a heartbeat interval")?;
             }
             "reads" => {
                 reader.next_token();
@@ -95,7 +95,7 @@ impl Spec {
                 if self.read_mode == ReadMode::Lease {
                     let has_duration = reader.peek().is_some_and(|token| token.raw != ",");
                     self.lease = Some(match has_duration {
-                        true => reader.duration("for how long a leader may answer alone")?,
+                        true => reader.duration("a lease duration")?,
                         // Leave a third of the minimum election timeout as a margin for clock
                         // drift.
                         false => Duration(self.election_timeout.0.0 * 2 / 3),
@@ -104,48 +104,50 @@ impl Spec {
             }
             "lease" => {
                 reader.next_token();
-                self.lease = Some(reader.duration("for how long a leader may answer alone")?);
+                self.lease = Some(reader.duration("a lease duration")?);
             }
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                let bytes = reader.bytes("how large the log may grow", 1_000_000_000)?;
+                let bytes = reader.bytes("a log size limit", 1_000_000_000)?;
                 if bytes < 100 {
-                    return reader.fail(String::from("A log of less than 100B holds nothing."));
+                    return reader.expected("a log size limit of at least 100B");
                 }
                 self.max_log_bytes = Some(bytes);
             }
-            "piece" | "pieces" => {
+            // `piece` and `pieces` are legacy aliases.
+            "chunk" | "piece" | "pieces" => {
                 reader.next_token();
                 reader.accept("of");
                 self.snapshot_chunk_bytes =
-                    reader.bytes("how large a piece of a snapshot is", 10_000_000)?.max(1);
+                    reader.bytes("a snapshot chunk size", 10_000_000)?.max(1);
             }
             "batch" => {
                 reader.next_token();
-                let max_bytes = reader.bytes("how much one append carries", 10_000_000)?;
+                let max_bytes = reader.bytes("an append size limit", 10_000_000)?;
                 self.max_append_bytes = max_bytes.max(1);
             }
             "window" => {
                 reader.next_token();
                 self.window =
-                    reader.count("how many appends may be under way", 1, MAX_WINDOW)? as u32;
+                    reader.count("an in-flight append limit", 1, MAX_WINDOW)? as u32;
             }
             "no" => {
                 reader.next_token();
-                match reader.word("pre-vote, check-quorum or snapshots")? {
+                match reader.word("`pre-vote`, `check-quorum` or `snapshots`")? {
                     "pre-vote" | "prevote" => self.pre_vote = false,
                     "check-quorum" => self.check_quorum = false,
                     "snapshot" | "snapshots" => self.max_log_bytes = None,
                     other => {
                         return reader.fail(format!(
-                            "\"{other}\" is not one of: pre-vote, check-quorum, snapshots."
+                            "expected one of `pre-vote`, `check-quorum`, `snapshots`, found \
+                             `{other}`"
                         ));
                     }
                 }
             }
             _ => {
-                let count = reader.count("a number of nodes, or an option", 0, 1_000_000)?;
+                let count = reader.count("an option or a node count", 0, 1_000_000)?;
                 let keyword = reader.peek_text();
                 reader.next_token();
                 match (keyword, count) {
@@ -153,14 +155,16 @@ impl Spec {
                     ("learners" | "learner", 0..=MAX_REPLICAS) => self.learners = count as u32,
                     ("nodes" | "node" | "learners" | "learner", _) => {
                         return reader.fail(format!(
-                            "A replicated store has 1 to {MAX_REPLICAS} nodes, and 0 to {MAX_REPLICAS} learners."
+                            "a Raft cluster must have 1 to {MAX_REPLICAS} nodes and 0 to \
+                             {MAX_REPLICAS} learners"
                         ));
                     }
                     (other, _) => {
                         let message = format!(
-                            "\"{other}\" is nothing that a raft cluster has. It has: nodes, learners, \
-                             election 150ms..300ms, heartbeat 30ms, reads index, lease 100ms, snapshot \
-                             every 10kB, window 64, batch 4kB, no pre-vote, no check-quorum, timeout, deadline."
+                            "unknown Raft option `{other}`; expected one of: nodes, learners, \
+                             election 150ms..300ms, heartbeat 30ms, reads index, lease 100ms, \
+                             snapshot every 10kB, window 64, batch 4kB, no pre-vote, no \
+                             check-quorum, timeout, deadline"
                         );
                         return reader.fail(message);
                     }
@@ -175,7 +179,7 @@ impl Spec {
         match self.raft_config().validate() {
             // A later line may allow this with `bug long-lease`.
             Ok(()) | Err(RaftConfigError::LeaseTooLong) => Ok(()),
-            Err(error) => reader.fail(format!("It cannot be set up so: {}.", error.message())),
+            Err(error) => reader.fail(format!("invalid Raft configuration: {}", error.message())),
         }
     }
 
@@ -200,8 +204,8 @@ impl Spec {
         (longest_lease >= earliest_election).then(|| {
             let (longest_lease, earliest_election) = (longest_lease.0 / 1_000, earliest_election.0 / 1_000);
             format!(
-                "With such clocks a lease of {lease} can last {longest_lease}ms, and the others may elect a leader after {earliest_election}ms: \
-                 reads can be stale."
+                "reads may be stale: with this clock drift, a {lease} lease can last \
+                 {longest_lease}ms, but a new leader can be elected after {earliest_election}ms"
             )
         })
     }
@@ -247,29 +251,30 @@ impl Spec {
 }
 
 fn parse_election_timeout(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, Duration)> {
+    const EXPECTED: &str = "an election timeout range, such as `150ms..300ms`";
     let Some(token) = reader.next_token() else {
-        return reader.fail(String::from("How long? Such as: election 150ms..300ms"));
+        return reader.expected_next(EXPECTED);
     };
     match range(token.raw) {
         Some((low, high)) if low.unit == Unit::Time && high.unit == Unit::Time => {
             let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
             Ok((duration(low.millionths), duration(high.millionths)))
         }
-        _ => reader.fail(String::from("This wait is a range, such as 150ms..300ms.")),
+        _ => reader.expected(EXPECTED),
     }
 }
 
 /// Parses `index`, `lease`, `within 500ms` and so on.
 pub fn parse_read_mode(reader: &mut Reader<'_, '_>) -> ParseResult<ReadMode> {
     let Some(token) = reader.next_token() else {
-        return reader.fail(String::from("How? Such as: reads index"));
+        return reader.expected_next("a read mode, such as `index`");
     };
     if token.raw == "within" {
-        return Ok(ReadMode::Within(reader.duration("how stale a read may be")?));
+        return Ok(ReadMode::Within(reader.duration("a staleness bound")?));
     }
     match ReadMode::from_keyword(token.raw) {
         Some(read_mode) => Ok(read_mode),
-        None => reader.unknown("way to read", token, READ_MODES),
+        None => reader.unknown("read mode", token, READ_MODES),
     }
 }
 
@@ -297,17 +302,17 @@ mod tests {
     #[test]
     fn invalid_options_are_rejected() {
         let error_of = |text| parse(text).map(|_| ()).unwrap_err();
-        assert!(error_of("5 vnodes").contains("nothing that a raft cluster has"));
-        assert!(error_of("no sloppy").contains("\"sloppy\" is not one of"));
-        assert!(error_of("reads quorum").contains("There is no way to read \"quorum\""));
+        assert!(error_of("5 vnodes").contains("unknown Raft option `vnodes`"));
+        assert!(error_of("no sloppy").contains("`snapshots`, found `sloppy`"));
+        assert!(error_of("reads quorum").contains("unknown read mode `quorum`"));
         assert!(error_of("26 nodes").contains("1 to 25"));
-        assert!(error_of("heartbeat 2s").contains("It cannot be set up so"));
+        assert!(error_of("heartbeat 2s").contains("invalid Raft configuration"));
     }
 
     #[test]
     fn options_reach_replica_config() {
         let (spec, nodes) =
-            parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7").expect("it reads");
+            parse("5 nodes, 2 learners, no pre-vote, no snapshots, window 7").expect("the options should parse");
         assert_eq!((nodes, spec.learners), (5, 2));
         let bootstrap = ReplicaBootstrap {
             initial_voters: Rc::from([NodeId(0)]),

@@ -55,22 +55,22 @@ fn try_explain(
     if let Some(first_apply) = first_apply {
         add(first_apply, format!("applies the write of {} = {}", key.text(), item.value.format()));
     }
-    add(ack, format!("hears that {} = {} is written", key.text(), item.value.format()));
-    add(invocation, format!("asks for {}, after that", key.text()));
+    add(ack, format!("receives the acknowledgement of {} = {}", key.text(), item.value.format()));
+    add(invocation, format!("starts reading {} after the write was acknowledged", key.text()));
     let description = match server_apply {
         Some(server_apply) if server_apply.seq < server.seq => {
-            "answers, though it has applied the write"
+            "serves a stale value despite having applied the write"
         }
-        _ => "answers from its own store, where the write is not applied",
+        _ => "serves the read locally before applying the write",
     };
     add(server, String::from(description));
     let value = match outcome {
         Outcome::Found(item) => item.value.format(),
-        _ => String::from("nothing"),
+        _ => String::from("null"),
     };
-    add(response, format!("takes the old {value} for the truth"));
+    add(response, format!("receives the stale value {value}"));
     if let Some(server_apply) = server_apply.filter(|server_apply| server_apply.seq > server.seq) {
-        add(server_apply, String::from("applies the write only now"));
+        add(server_apply, String::from("applies the write after serving the read"));
     }
     Some(steps)
 }

@@ -12,7 +12,7 @@ pub enum Bug {
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::EarlyAck, "early-ack", "a write is acknowledged before any disk has it"),
-    (Bug::NoForward, "no-forward", "writes during a move do not reach the next owner"),
-    (Bug::DropEarly, "drop-early", "an owner lets go of a key as soon as it has sent it"),
+    (Bug::EarlyAck, "early-ack", "a write is acknowledged before it is durable"),
+    (Bug::NoForward, "no-forward", "writes during a migration are not forwarded to the next owner"),
+    (Bug::DropEarly, "drop-early", "an owner deletes a key as soon as it has sent it"),
 ];

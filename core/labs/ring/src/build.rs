@@ -96,11 +96,12 @@ impl Setup for Spec {
 
     fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<(Self, CommonConfig)> {
         let Some(strategy) = strategy::from_keyword(word) else {
-            return reader.fail(format!("There is no kind of cluster \"{word}\"."));
+            return reader.fail(format!("unknown cluster type `{word}`"));
         };
         if strategy.is_load_dependent() {
             return reader.fail(String::from(
-                "Bounded load needs to know every key; it has only a placement analysis: place a: bounded, 10 nodes",
+                "`bounded` needs the load of every node, so it is only available as a placement \
+                 analysis; use `place a: bounded, 10 nodes`",
             ));
         }
         let (mut spec, mut common) = (Self::default(), CommonConfig::new(strategy));

@@ -33,6 +33,7 @@ pub struct ControllerConfig {
 pub struct ControllerState {
     pub plan: SharedClusterMap,
     tasks: VecDeque<TopologyTask>,
+    /// Nodes that were decommissioned and must not rejoin automatically.
     retired: BTreeSet<NodeId>,
 }
 
@@ -340,7 +341,7 @@ impl Controller {
         ctx: &mut ProcessContext<'_>,
     ) {
         let liveness = self.liveness_mut(node, ctx.now);
-        // The map records 0 for a founding incarnation; only this entry has the real ID.
+        // The map records incarnation 0 for an initial member; only `liveness` has the real ID.
         let restarted = liveness.incarnation != 0 && liveness.incarnation != incarnation;
         (liveness.last_seen, liveness.incarnation, liveness.disk_id) =
             (ctx.now, incarnation, disk_id);

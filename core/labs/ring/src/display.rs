@@ -25,29 +25,29 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             Some(item) => format!("{kind} {} = {}", item.key.text(), item.value.format()),
             None => format!("{kind} null"),
         },
-        Message::Rejected { plan, .. } => format!("{kind}, see plan {}", plan.epoch),
+        Message::Rejected { plan, .. } => format!("{kind}, current epoch {}", plan.epoch),
         Message::ClusterMap(plan) => match &plan.task {
             Some(task) => {
                 format!(
-                    "plan {}: {} ({})",
+                    "map epoch {}: {} ({})",
                     plan.epoch,
                     task_text(task, nodes),
                     phase_text(plan.phase)
                 )
             }
-            None => format!("plan {}", plan.epoch),
+            None => format!("map epoch {}", plan.epoch),
         },
         Message::Batch { batch, number, .. } => {
             format!("batch {number}: {}", pluralize(batch.items.len(), "key"))
         }
-        Message::BatchAck { number, .. } => format!("took batch {number}"),
-        Message::RequestTask(task) => format!("please: {}", task_text(task, nodes)),
-        Message::HeartbeatAck { epoch, .. } => format!("{kind}, plan {epoch}"),
-        Message::Heartbeat { epoch } => format!("{kind}, plan {epoch}"),
-        Message::Streamed { epoch } | Message::Drained { epoch } => format!("{kind} plan {epoch}"),
-        Message::Offer { keys, .. } => format!("holds {} of yours", pluralize(keys.len(), "key")),
-        Message::OfferReply { missing, .. } if missing.is_empty() => String::from("has them all"),
-        Message::OfferReply { missing, .. } => format!("lacks {} of them", missing.len()),
+        Message::BatchAck { number, .. } => format!("ack batch {number}"),
+        Message::RequestTask(task) => format!("request task: {}", task_text(task, nodes)),
+        Message::HeartbeatAck { epoch, .. } => format!("{kind}, epoch {epoch}"),
+        Message::Heartbeat { epoch } => format!("{kind}, epoch {epoch}"),
+        Message::Streamed { epoch } | Message::Drained { epoch } => format!("{kind}, epoch {epoch}"),
+        Message::Offer { keys, .. } => format!("offer of {}", pluralize(keys.len(), "key")),
+        Message::OfferReply { missing, .. } if missing.is_empty() => String::from("no offered keys missing"),
+        Message::OfferReply { missing, .. } => format!("{} of the offered keys missing", missing.len()),
         Message::ReplicateAck { .. } | Message::Hello(_) | Message::GetClusterMap => {
             String::from(kind)
         }
@@ -56,9 +56,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
 
 fn phase_text(phase: MigrationPhase) -> &'static str {
     match phase {
-        MigrationPhase::Idle => "nothing moves",
+        MigrationPhase::Idle => "idle",
         MigrationPhase::Streaming => "streaming",
-        MigrationPhase::Draining => "in force, draining",
+        MigrationPhase::Draining => "active, draining",
         MigrationPhase::Settled => "settled",
     }
 }
@@ -69,7 +69,7 @@ pub fn task_text(task: &TopologyTask, nodes: &NodeTable) -> String {
         TopologyTask::Join(node, _) => format!("{} joins", nodes.name(*node)),
         TopologyTask::Leave(node) => format!("{} leaves", nodes.name(*node)),
         TopologyTask::Weight(node, weight) => {
-            format!("{} weighs {}.{:02}", nodes.name(*node), weight / 100, weight % 100)
+            format!("{} is reweighted to {}.{:02}", nodes.name(*node), weight / 100, weight % 100)
         }
         TopologyTask::Replace(node) => format!("{} is replaced", nodes.name(*node)),
         TopologyTask::Repair => String::from("nodes catch up"),
@@ -88,11 +88,11 @@ fn edit_text(edit: &TableEdit, nodes: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Heartbeat => "ask who is there",
-        Timer::Hello => "say hello",
-        Timer::Retransmit => "send again what was not answered",
-        Timer::NextOp => "the next operation",
-        Timer::Timeout(_) => "no answer yet",
+        Timer::Heartbeat => "heartbeat interval",
+        Timer::Hello => "registration retry",
+        Timer::Retransmit => "retransmission timeout",
+        Timer::NextOp => "next operation",
+        Timer::Timeout(_) => "request timeout",
     }
 }
 
@@ -102,12 +102,12 @@ pub fn request(request: &Request) -> String {
         Request::Get(key) => format!("get {}", key.text()),
         Request::Scan(from, count) => format!("scan {} {count}", from.text()),
         Request::Put(key, value) => format!("put {} {}", key.text(), value.format()),
-        Request::SetWorkload(Some(_)) => String::from("work"),
-        Request::SetWorkload(None) => String::from("stop working"),
-        Request::Change(TopologyTask::Leave(_)) => String::from("let it leave once it can"),
-        Request::Change(_) => String::from("see to it once it can be"),
+        Request::SetWorkload(Some(_)) => String::from("start workload"),
+        Request::SetWorkload(None) => String::from("stop workload"),
+        Request::Change(TopologyTask::Leave(_)) => String::from("queue node removal"),
+        Request::Change(_) => String::from("queue topology change"),
         Request::Leave => String::from("leave"),
-        Request::Weight(weight) => format!("weigh {}.{:02}", weight / 100, weight % 100),
+        Request::Weight(weight) => format!("set weight to {}.{:02}", weight / 100, weight % 100),
         Request::Edit(TableEdit::Split(at)) => format!("split at {at}"),
         Request::Edit(TableEdit::Merge(at)) => format!("merge at {at}"),
         Request::Edit(TableEdit::Assign(key, _)) => format!("move {key}"),
@@ -119,14 +119,14 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
     let name = |node: NodeId| nodes.name(node);
     let (lane, kind, text) = match event {
         RingEvent::Stored(item) => {
-            (TimelineLane::Network, "stored", format!("holds {}", item.key.text()))
+            (TimelineLane::Network, "stored", format!("stored {}", item.key.text()))
         }
         RingEvent::BatchStored(batch) => {
             let from = name(batch.from);
             (
                 TimelineLane::Network,
-                "took",
-                format!("took {} from {from}", pluralize(batch.items.len(), "key")),
+                "received",
+                format!("received {} from {from}", pluralize(batch.items.len(), "key")),
             )
         }
         RingEvent::Streaming { to, keys, bytes } => (
@@ -137,24 +137,24 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
         RingEvent::Dropped(keys) => (
             TimelineLane::Network,
             "dropped",
-            format!("let go of {}: others own them", pluralize(keys.len(), "key")),
+            format!("dropped {} now owned by other nodes", pluralize(keys.len(), "key")),
         ),
         RingEvent::TaskStarted(task) => {
-            (TimelineLane::Protocol, "began", format!("begins: {}", task_text(task, nodes)))
+            (TimelineLane::Protocol, "started", format!("started: {}", task_text(task, nodes)))
         }
         RingEvent::TaskBlocked { task, blockers } => {
             let names: Vec<String> = blockers.iter().map(|node| name(*node)).collect();
             let (task, names) = (task_text(task, nodes), names.join(", "));
-            let blockers = if names.is_empty() { names } else { format!(" for {names}") };
-            (TimelineLane::Protocol, "waits", format!("waits{blockers}: {task}"))
+            let blockers = if names.is_empty() { names } else { format!(" by {names}") };
+            (TimelineLane::Protocol, "blocked", format!("blocked{blockers}: {task}"))
         }
         RingEvent::TaskCompleted(task) => {
             let text = match task {
                 TopologyTask::Join(node, _) => format!("{} has joined", name(*node)),
                 TopologyTask::Leave(node) => format!("{} has left", name(*node)),
                 TopologyTask::Weight(node, _) => format!("{} has its new weight", name(*node)),
-                TopologyTask::Replace(node) => format!("the copies of {} are rebuilt", name(*node)),
-                TopologyTask::Repair => String::from("nodes that were away have caught up"),
+                TopologyTask::Replace(node) => format!("the replicas of {} are rebuilt", name(*node)),
+                TopologyTask::Repair => String::from("recovered nodes have caught up"),
                 TopologyTask::Edit(edit) => format!("done: {}", edit_text(edit, nodes)),
             };
             (TimelineLane::Protocol, "done", text)
@@ -162,10 +162,10 @@ pub fn event(event: &RingEvent, nodes: &NodeTable) -> EventDescription {
         RingEvent::Suspected(node) => (
             TimelineLane::Protocol,
             "suspected",
-            format!("{} is suspected: it does not answer", name(*node)),
+            format!("{} is suspected: heartbeats timed out", name(*node)),
         ),
         RingEvent::Recovered(node) => {
-            (TimelineLane::Protocol, "back", format!("{} answers again", name(*node)))
+            (TimelineLane::Protocol, "recovered", format!("{} is responding again", name(*node)))
         }
     };
     EventDescription::new(lane, kind, text)
@@ -187,13 +187,13 @@ pub fn trigger(event: &RingEvent, node: NodeId) -> Option<(&'static str, NodeId)
         RingEvent::TaskStarted(TopologyTask::Leave(node)) => ("leaving", *node),
         RingEvent::Streaming { .. } => ("streaming", node),
         RingEvent::Suspected(node) => ("suspected", *node),
-        RingEvent::Recovered(node) => ("back", *node),
+        RingEvent::Recovered(node) => ("reachable", *node),
         RingEvent::TaskBlocked { task, .. } => match &**task {
             TopologyTask::Join(node, _)
             | TopologyTask::Leave(node)
-            | TopologyTask::Weight(node, _) => ("waits", *node),
-            TopologyTask::Replace(node) => ("waits", *node),
-            TopologyTask::Repair | TopologyTask::Edit(_) => ("waits", node),
+            | TopologyTask::Weight(node, _) => ("deferred", *node),
+            TopologyTask::Replace(node) => ("deferred", *node),
+            TopologyTask::Repair | TopologyTask::Edit(_) => ("deferred", node),
         },
         RingEvent::TaskStarted(
             TopologyTask::Weight(..)

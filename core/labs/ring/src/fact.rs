@@ -35,47 +35,47 @@ pub fn state_rows(process: &Process, nodes: &NodeTable) -> Vec<(String, String)>
     match process {
         Process::Storage(storage) => {
             let plan = storage.plan();
-            lines.push(line("Goes by", format!("plan {}", plan.epoch)));
-            lines.push(line("Thinks", activity(plan, nodes)));
-            lines.push(line("Holds", pluralize(storage.key_count(), "key")));
-            lines.push(line("Open writes", storage.pending_writes().to_string()));
+            lines.push(line("Cluster map", format!("epoch {}", plan.epoch)));
+            lines.push(line("Topology", activity(plan, nodes)));
+            lines.push(line("Stored", pluralize(storage.key_count(), "key")));
+            lines.push(line("Pending writes", storage.pending_writes().to_string()));
             for progress in storage.progress() {
                 let to = nodes.name(progress.to);
                 let text = format!(
-                    "{} arrived, {} to go",
+                    "{} acknowledged, {} unsent",
                     pluralize(progress.keys, "key"),
                     progress.remaining
                 );
-                lines.push((format!("Streams to {to}"), text));
+                lines.push((format!("Stream to {to}"), text));
             }
         }
         Process::Controller(controller) => {
             let plan = controller.plan();
-            lines.push(line("Plan", plan.epoch.to_string()));
-            lines.push(line("Doing", activity(plan, nodes)));
+            lines.push(line("Map epoch", plan.epoch.to_string()));
+            lines.push(line("Topology", activity(plan, nodes)));
             let names = |ids: &mut dyn Iterator<Item = NodeId>| {
                 let names: Vec<String> = ids.map(|node| nodes.name(node)).collect();
-                if names.is_empty() { String::from("nobody") } else { names.join(", ") }
+                if names.is_empty() { String::from("none") } else { names.join(", ") }
             };
-            lines.push(line("Waits for", names(&mut controller.waiting().iter().copied())));
+            lines.push(line("Waiting for", names(&mut controller.waiting().iter().copied())));
             let suspects = plan.map.members().iter();
             let suspects = suspects.filter(|m| m.status == RingMemberStatus::Suspected);
-            lines.push(line("Has given up", names(&mut suspects.map(|member| member.node))));
+            lines.push(line("Suspected", names(&mut suspects.map(|member| member.node))));
             let next = controller.tasks().map(|task| match controller.blockers_of(task) {
                 Some(blockers) => {
                     let blockers = names(&mut blockers.iter().copied());
-                    format!("{} (waits for {blockers})", task_text(task, nodes))
+                    format!("{} (blocked by {blockers})", task_text(task, nodes))
                 }
                 None => task_text(task, nodes),
             });
             let next: Vec<String> = next.collect();
             if !next.is_empty() {
-                lines.push(line("Next", next.join(", ")));
+                lines.push(line("Queued tasks", next.join(", ")));
             }
         }
         Process::Client(client) => {
-            lines.push(line("Goes by", format!("plan {}", client.router().plan().epoch)));
-            lines.push(line("Waits for", pluralize(client.pending_count(), "answer")));
+            lines.push(line("Cluster map", format!("epoch {}", client.router().plan().epoch)));
+            lines.push(line("In flight", pluralize(client.pending_count(), "request")));
         }
     }
     lines
@@ -151,26 +151,26 @@ pub fn pending_reason(
         _ => false,
     };
     let Some(Process::Controller(controller)) = cluster.machine(state.controller) else {
-        return Some(String::from("the controller is off"));
+        return Some(String::from("the controller is down"));
     };
     if plan.task.as_ref().is_some_and(matches_goal) {
-        return Some(String::from("it is under way"));
+        return Some(String::from("the change is in progress"));
     }
     let Some(task) = controller.tasks().find(|task| matches_goal(task)) else {
         // A later edit may have undone this one, whereas membership changes persist.
         return goal_edit(goal)
             .is_none()
-            .then(|| String::from("the controller does not know of it"));
+            .then(|| String::from("the controller has not received the request"));
     };
     if matches!(task, TopologyTask::Leave(_)) && plan.map.members().len() == 1 {
-        return Some(String::from("nobody would be left to hold the keys"));
+        return Some(String::from("no node would remain to hold the keys"));
     }
     let blockers = controller.blockers_of(task).unwrap_or_default();
     let blockers: Vec<String> =
         blockers.iter().map(|node| cluster.node_table().name(*node)).collect();
     Some(match blockers.is_empty() {
-        true => String::from("it waits for its turn"),
-        false => format!("it waits for {}", blockers.join(", ")),
+        true => String::from("the change is queued"),
+        false => format!("the change is blocked by {}", blockers.join(", ")),
     })
 }
 
@@ -265,7 +265,7 @@ fn streams(cluster: ClusterView<'_, Process>) -> Vec<StreamView> {
     // Hide finished streams that only await the end of the phase.
     streams.retain(|stream| {
         stream.remaining > 0
-            || cluster.in_flight(stream.from, stream.to).any(|message| message.kind() == "batch")
+            || cluster.in_flight(stream.from, stream.to).any(|message| message.kind() == super::message::BATCH_KIND)
     });
     streams
 }

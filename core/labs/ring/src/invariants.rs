@@ -7,7 +7,8 @@ use shardlab_runtime::lab::{ClusterView, EventMeta, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
 use shardlab_sim::Fault;
 
-/// Resynchronizes the key ledger from disk after faults whose losses the trace does not show.
+/// Rebuilds a node's entries in the key ledger (the metrics' record of which node stores which
+/// key) from its disk, after faults that lose data without a trace event.
 #[derive(Clone, Debug, Default)]
 pub struct DiskFaultMonitor;
 

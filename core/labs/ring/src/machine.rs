@@ -34,7 +34,7 @@ pub enum Config {
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
     pub items: CowMap<Item>,
-    /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for a founding member.
+    /// Chosen at random on formatting; 0 if unformatted, `INITIAL_DISK_ID` for an initial member.
     pub id: u64,
     /// Whether a node has booted from this disk.
     pub used: bool,
@@ -59,7 +59,7 @@ impl Disk {
         }
     }
 
-    /// Marks the disk as belonging to a founding member.
+    /// Marks the disk as belonging to an initial member.
     pub fn provision(&mut self) {
         self.id = INITIAL_DISK_ID;
     }

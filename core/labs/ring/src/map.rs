@@ -29,13 +29,13 @@ pub struct Member {
     pub weight: u32,
     pub site: FailureDomain,
     pub status: RingMemberStatus,
-    /// The incarnation to which `status` applies, so that a restarted node ignores it; 0 for a
-    /// founding member's first boot.
+    /// The incarnation to which `status` applies, so that a restarted node ignores it; 0 for an
+    /// initial member's first boot.
     pub incarnation: u64,
     /// Changes when the disk is replaced or wiped.
     pub disk_id: u64,
-    /// While not serving, the member has all writes to its keys acknowledged before this time. Zero
-    /// if it lost its disk or may have gained keys since.
+    /// While not serving, the member has all writes to its keys acknowledged before this wall-clock
+    /// time, in microseconds. Zero if it lost its disk or may have gained keys since.
     pub synced_until: u64,
 }
 
@@ -295,7 +295,9 @@ impl OwnershipMap {
             | Strategy::Directory => self.placement.memory_bytes(),
             _ => 0,
         };
-        32 + 24 * self.members.len() as u64 + table
+        const HEADER_BYTES: u64 = 32;
+        const BYTES_PER_MEMBER: u64 = 24;
+        HEADER_BYTES + BYTES_PER_MEMBER * self.members.len() as u64 + table
     }
 }
 
@@ -317,9 +319,9 @@ pub enum TableEdit {
 }
 
 tagged!(TableEdit {
-    0 Split(a),
-    1 Merge(a),
-    2 Assign(a, b),
+    0 Split(key),
+    1 Merge(key),
+    2 Assign(key, node),
 });
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -336,12 +338,12 @@ pub enum TopologyTask {
 }
 
 tagged!(TopologyTask {
-    0 Join(a, b),
-    1 Leave(a),
-    2 Weight(a, b),
-    3 Replace(a),
+    0 Join(node, weight),
+    1 Leave(node),
+    2 Weight(node, weight),
+    3 Replace(node),
     4 Repair,
-    5 Edit(a),
+    5 Edit(edit),
 });
 
 impl TopologyTask {

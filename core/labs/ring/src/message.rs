@@ -1,7 +1,7 @@
 //! Messages, timers, requests, trace events and disk writes of the ring lab.
 //!
-//! `op` is a client's operation ID; `token` and `number` correlate requests between nodes with
-//! their replies. `epoch` identifies a cluster map.
+//! `op` is a client's operation ID; `request_id` correlates a request between nodes with its reply.
+//! `epoch` identifies a cluster map.
 
 use super::map::{SharedClusterMap, TableEdit, TopologyTask};
 use alloc::boxed::Box;
@@ -26,7 +26,7 @@ pub struct Hello {
     pub site: FailureDomain,
     /// Random ID chosen at startup.
     pub incarnation: u64,
-    /// True only on a founding member's first boot.
+    /// True only on an initial member's first boot.
     pub first_boot: bool,
     pub disk_id: u64,
 }
@@ -151,6 +151,9 @@ tagged!(Message {
 
 const HEADER_BYTES: u64 = 40;
 
+/// Identifies `Message::Batch` among type-erased messages.
+pub(crate) const BATCH_KIND: &str = "batch";
+
 impl Message {
     /// Simulated wire size.
     #[must_use]
@@ -211,24 +214,24 @@ impl Message {
         match self {
             Self::Get { .. } => "get",
             Self::Scan { .. } => "scan",
-            Self::ScanReply { .. } => "rows",
+            Self::ScanReply { .. } => "scan-reply",
             Self::Put { .. } => "put",
-            Self::Response { .. } => "answer",
-            Self::Rejected { .. } => "refused",
-            Self::Replicate { .. } => "copy",
-            Self::ReplicateAck { .. } => "copied",
-            Self::Batch { .. } => "batch",
-            Self::BatchAck { .. } => "took",
+            Self::Response { .. } => "response",
+            Self::Rejected { .. } => "rejected",
+            Self::Replicate { .. } => "replicate",
+            Self::ReplicateAck { .. } => "replicate-ack",
+            Self::Batch { .. } => BATCH_KIND,
+            Self::BatchAck { .. } => "batch-ack",
             Self::Hello(_) => "hello",
-            Self::RequestTask(_) => "order",
-            Self::Heartbeat { .. } => "beat",
-            Self::HeartbeatAck { .. } => "alive",
-            Self::ClusterMap(_) => "plan",
-            Self::GetClusterMap => "ask",
+            Self::RequestTask(_) => "request-task",
+            Self::Heartbeat { .. } => "heartbeat",
+            Self::HeartbeatAck { .. } => "heartbeat-ack",
+            Self::ClusterMap(_) => "cluster-map",
+            Self::GetClusterMap => "get-cluster-map",
             Self::Streamed { .. } => "streamed",
             Self::Drained { .. } => "drained",
             Self::Offer { .. } => "offer",
-            Self::OfferReply { .. } => "lacks",
+            Self::OfferReply { .. } => "offer-reply",
         }
     }
 
@@ -264,7 +267,7 @@ pub enum Timer {
     Retransmit,
     /// A client's next workload operation is due.
     NextOp,
-    /// A client's request has timed out.
+    /// The client operation with this ID has timed out.
     Timeout(u32),
 }
 
@@ -293,7 +296,7 @@ pub enum Request {
     Edit(TableEdit),
     /// To the controller, on behalf of a node that cannot request the change itself.
     Change(TopologyTask),
-    /// To a client: start key and limit.
+    /// To a client: read up to `count` keys, starting at `from`.
     Scan(Key, u16),
 }
 
@@ -305,7 +308,7 @@ tagged!(Request {
     4 Weight(a),
     5 Edit(a),
     6 Change(a),
-    7 Scan(a, b),
+    7 Scan(from, count),
 });
 
 /// Trace events that feed the metrics and the UI.
@@ -372,4 +375,5 @@ impl Write {
     }
 }
 
+/// Placeholder in a client's write; the coordinating owner assigns the real version.
 pub const UNASSIGNED_VERSION: Version = Version(0);

@@ -88,7 +88,7 @@ impl MetricsCollector for RingMetrics {
             "lost" => common.first_lost_seq,
             "unavailable" | "unavailable-time" => common.first_unavailable_seq,
             "moved" | "moved-keys" | "moved-bytes" | "copied" | "joins" | "leaves" | "edits"
-            | "balance" | "spread" => common.last_rebalance_seq,
+            | "balance" | "load-cv" => common.last_rebalance_seq,
             _ => None,
         }
     }

@@ -33,9 +33,11 @@ pub struct RingRouter {
 pub struct RingRouteState {
     item: Option<Rc<Item>>,
     attempts: u32,
-    /// Target and epoch of the last attempt.
-    last_sent: (NodeId, u32),
-    /// Rejections under that epoch.
+    /// Target of the last attempt; `None` before the first attempt and after a rejection.
+    last_target: Option<NodeId>,
+    /// Map epoch of the last attempt.
+    last_epoch: u32,
+    /// Rejections under `last_epoch`.
     rejections: usize,
     scan: Option<Box<ScanCursor>>,
 }
@@ -67,17 +69,17 @@ impl RingRouter {
         let route = &mut operation.route_state;
         if route.scan.is_some() {
             return Some(
-                (self.plan.epoch == route.last_sent.1)
+                (self.plan.epoch == route.last_epoch)
                     .then(|| self.config.timeout.min(REJECTION_BACKOFF)),
             );
         }
-        if route.last_sent.0 != from {
+        if route.last_target != Some(from) {
             return None;
         }
         route.attempts += 1;
-        let is_newer_epoch = self.plan.epoch > route.last_sent.1;
+        let is_newer_epoch = self.plan.epoch > route.last_epoch;
         route.rejections = if is_newer_epoch { 0 } else { route.rejections + 1 };
-        route.last_sent.0 = NodeId::WORLD;
+        route.last_target = None;
         let retry_now = is_newer_epoch || route.rejections < owner_count;
         Some((!retry_now).then(|| self.config.timeout.min(REJECTION_BACKOFF)))
     }
@@ -142,7 +144,7 @@ impl Router for RingRouter {
         RingRouteState {
             item,
             attempts: 0,
-            last_sent: (NodeId::WORLD, 0),
+            last_target: None, last_epoch: 0,
             rejections: 0,
             scan: ScanCursor::for_op(op),
         }
@@ -153,7 +155,7 @@ impl Router for RingRouter {
         let ([Op { key, .. }], route) = (&operation.ops, &mut operation.route_state);
         if let Some(scan) = &mut route.scan {
             let epoch = self.plan.epoch;
-            if core::mem::replace(&mut route.last_sent.1, epoch) != epoch {
+            if core::mem::replace(&mut route.last_epoch, epoch) != epoch {
                 scan.reset_round();
             }
             for to in scan_targets(&self.plan.map, &scan.from)
@@ -177,7 +179,7 @@ impl Router for RingRouter {
             Some(item) => Message::Put { op, item: item.clone() },
         };
         ctx.send(to, message);
-        route.last_sent = (to, self.plan.epoch);
+        (route.last_target, route.last_epoch) = (Some(to), self.plan.epoch);
     }
 
     fn handle_message(
@@ -200,7 +202,7 @@ impl Router for RingRouter {
             }
             Message::ScanReply { op, epoch, rows } => {
                 let route = &mut in_flight.get_mut(&op)?.route_state;
-                let scan = route.scan.as_mut().filter(|_| epoch == route.last_sent.1)?;
+                let scan = route.scan.as_mut().filter(|_| epoch == route.last_epoch)?;
                 if epoch != self.plan.epoch {
                     return Some((op, ResponseAction::Redirect(None)));
                 }

@@ -2,7 +2,6 @@
 
 use super::controller::ControllerConfig;
 use super::map::SharedClusterMap;
-use alloc::string::String;
 use shardlab_base::Duration;
 use shardlab_base::text::reader::{ParseResult, Reader};
 
@@ -31,7 +30,7 @@ impl Spec {
             "suspect" => {
                 reader.next_token();
                 reader.accept("after");
-                self.suspect_after = reader.duration("how long a node may be silent")?;
+                self.suspect_after = reader.duration("a failure detection timeout")?;
             }
             "rebuild" => {
                 reader.next_token();
@@ -39,14 +38,15 @@ impl Spec {
                     None
                 } else {
                     reader.accept("after");
-                    Some(reader.duration("how long a node may stay away")?)
+                    Some(reader.duration("a delay before re-replication")?)
                 };
             }
-            "beat" => {
+            // `beat` is a legacy alias.
+            "heartbeat" | "beat" => {
                 reader.next_token();
-                self.heartbeat_interval = reader.duration("how often the controller asks")?;
+                self.heartbeat_interval = reader.duration("a heartbeat interval")?;
                 if self.heartbeat_interval < Duration::millis(1) {
-                    return reader.fail(String::from("No more often than every 1ms."));
+                    return reader.expected("a heartbeat interval of at least 1ms");
                 }
             }
             _ => return Ok(false),
@@ -72,7 +72,7 @@ mod tests {
     #[test]
     fn parses_own_options_and_leaves_others() {
         let lines =
-            shardlab_base::text::token::lines("suspect after 2s, rebuild never, beat 5ms, scans");
+            shardlab_base::text::token::lines("suspect after 2s, rebuild never, heartbeat 5ms, scans");
         let mut diagnostics = Vec::new();
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         let mut spec = Spec::default();
@@ -88,7 +88,7 @@ mod tests {
             (Duration::millis(5), Duration::seconds(2))
         );
         assert_eq!(config.rebuild_after, None);
-        let lines = shardlab_base::text::token::lines("beat 0ms");
+        let lines = shardlab_base::text::token::lines("heartbeat 0ms");
         let mut reader = Reader::new(&lines[0], &mut diagnostics);
         assert!(spec.parse_option(&mut reader).is_err());
     }

@@ -69,7 +69,7 @@ pub struct Storage {
     plan: SharedClusterMap,
     /// Random ID chosen at startup.
     incarnation: u64,
-    /// Whether the disk shows this to be a founding member's first boot.
+    /// Whether the disk shows this to be an initial member's first boot.
     first_boot: bool,
     disk_id: u64,
     /// False after a restart until a map arrives, since the configured one may be stale.
@@ -81,6 +81,7 @@ pub struct Storage {
     /// match.
     token: u32,
     streams: BTreeMap<NodeId, Stream>,
+    /// The last epoch whose phase this node reported as complete to the controller.
     reported_epoch: u32,
     /// Cached key counts by range start; cleared on each new epoch.
     range_sizes: BTreeMap<Rc<[u8]>, u32>,

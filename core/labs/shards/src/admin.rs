@@ -15,7 +15,7 @@ pub enum ShardAdminCommand {
     Cancel(Rc<str>),
     /// Bytes per second; `None` removes the limit.
     Throttle(Option<u64>),
-    /// `false` undrains the node.
+    /// Drains the named node, or undrains it if `drained` is false.
     Drain(Rc<str>, bool),
 }
 
@@ -36,21 +36,21 @@ pub fn parse(keyword: &str, reader: &mut Reader<'_, '_>) -> ParseResult<ShardAdm
         if reader.accept("off") {
             return Ok(ShardAdminCommand::Throttle(None));
         }
-        let rate = reader.byte_rate("how many bytes a second copies may take, or off")?;
+        let rate = reader.byte_rate("a migration rate such as `200kB/s`, or `off`")?;
         return Ok(ShardAdminCommand::Throttle(Some(rate)));
     }
     if let "drain" | "undrain" = keyword {
         return Ok(ShardAdminCommand::Drain(
-            reader.word("a machine, such as n2")?.into(),
+            reader.word("a node name such as `n2`")?.into(),
             keyword == "drain",
         ));
     }
-    let shard = reader.word("the shard that moves, such as s3")?.into();
+    let shard = reader.word("a shard such as `s3`")?.into();
     Ok(match keyword {
         "pause-move" => ShardAdminCommand::Pause(shard),
         "resume-move" => ShardAdminCommand::Resume(shard),
         "cancel-move" => ShardAdminCommand::Cancel(shard),
-        other => return reader.fail(alloc::format!("\"{other}\" is no order.")),
+        other => return reader.fail(alloc::format!("unknown command `{other}`")),
     })
 }
 
@@ -72,12 +72,13 @@ impl ShardAdminCommand {
             }
         };
         Some(match initial_config.regions.is_some() && parse_shard(target).is_none() {
+            // The shard ID is a placeholder: the controller resolves the key at apply time.
             true => ControllerCommand::ForKey(target.clone(), Rc::new(constructor(ShardId(0)))),
             false => constructor(resolve_shard(target, initial_config)),
         })
     }
 
-    /// Whether the command restores the initial setting.
+    /// Whether the command restores the initial setting; `None` if it changes no setting.
     #[must_use]
     pub fn restores(&self) -> Option<bool> {
         match self {

@@ -65,16 +65,17 @@ pub enum ApplyResult {
     Adopted(Rc<ConfigTransition>),
     /// The target now serves the shard.
     Installed(Rc<InstalledShard>),
+    /// A chunk was added to the target's copy.
     Copied(Rc<MigrationChunk>),
-    /// The flag is set if the source was still serving the shard (planted bug).
+    /// The source deleted its copy. `was_serving` is true only under a planted bug.
     Released(Rc<OutgoingShard>, bool),
     IncomingAborted(ShardId, u32),
-    /// The flag is set if the source had stopped serving and now resumes.
+    /// The source retains the shard of a cancelled migration.
     OutgoingAborted(ShardId, u32, bool),
     /// Verification failed on this final chunk; the copy restarts.
     ChecksumMismatch(Rc<MigrationChunk>),
     Read(Rc<SnapshotRead>),
-    /// GC horizon and number of versions dropped.
+    /// MVCC garbage collection ran.
     Collected(MvccTimestamp, u64),
     TxnStep(Rc<TxnStepResult>),
     /// The request was blocked by this lock.

@@ -24,8 +24,9 @@ impl CircuitBreaker {
     }
 
     pub(super) fn record_timeout(&mut self, group: GroupId, now: Time) {
-        let it = self.timeouts.entry(group).or_default();
-        *it = (it.0.saturating_add(1), now);
+        let (count, latest) = self.timeouts.entry(group).or_default();
+        *count = count.saturating_add(1);
+        *latest = now;
     }
 
     /// True after one timeout per replica or `threshold` timeouts, whichever is fewer.

@@ -35,50 +35,50 @@ pub enum Bug {
 
 /// Each bug with its scenario keyword and description.
 pub const BUGS: &[(Bug, &str, &str)] = &[
-    (Bug::ServeEarly, "serve-early", "a new owner serves a shard before its data is there"),
-    (Bug::KeepServing, "keep-serving", "an old owner goes on serving a shard that it gives away"),
-    (Bug::LoseDedup, "lose-dedup", "a shard moves without the memory of what clients were told"),
+    (Bug::ServeEarly, "serve-early", "the target serves a shard before its data arrives"),
+    (Bug::KeepServing, "keep-serving", "the source keeps serving a shard after the handoff"),
+    (Bug::LoseDedup, "lose-dedup", "a migration drops the shard's deduplication table"),
     (
         Bug::SkipConfiguration,
         "skip-configuration",
-        "a group goes to the last configuration at once, and passes over those between",
+        "a group adopts the latest configuration and skips the intermediate ones",
     ),
-    (Bug::DeleteEarly, "delete-early", "an old owner deletes a shard as soon as it has sent it"),
+    (Bug::DeleteEarly, "delete-early", "the source deletes a shard before the target acknowledges it"),
     (
         Bug::EarlyDualWrite,
-        "early-double",
-        "a write that is to be done by both owners counts as done once it was sent to the new one",
+        "early-dual-write-ack",
+        "a dual write is acknowledged before the target commits it",
     ),
     (
         Bug::CutStream,
-        "cut-stream",
-        "a slot changes hands while writes for it are still in the stream",
+        "early-cutover",
+        "cutover happens before the write stream is drained",
     ),
     (
         Bug::SplitForgets,
-        "split-forgets",
-        "a region is cut, and the new one has no memory of what clients were told",
+        "split-loses-dedup",
+        "a split drops the new region's deduplication table",
     ),
     (
         Bug::StaleRoute,
         "stale-route",
-        "a group does what is asked of a region that it owns, though the key lies there no more",
+        "a group trusts the client's region ID without checking the key range",
     ),
-    (Bug::LoseVersions, "lose-versions", "a region moves with the newest version of each key only"),
+    (Bug::LoseVersions, "lose-versions", "a migration drops old MVCC versions"),
     (
         Bug::ForgetReads,
-        "forget-reads",
-        "a region moves without the memory of which moments were read",
+        "lose-read-timestamps",
+        "a migration drops the region's maximum read timestamp",
     ),
     (
         Bug::SplitUnseals,
-        "split-unseals",
-        "a region is cut, and the new one has no memory of which moments were read",
+        "split-loses-read-timestamps",
+        "a split drops the new region's maximum read timestamp",
     ),
     (
         Bug::SplitUnlocks,
-        "split-unlocks",
-        "a region is cut, and the new one does not get the locks of its keys",
+        "split-loses-locks",
+        "a split drops the new region's locks",
     ),
 ];
 

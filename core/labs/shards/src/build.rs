@@ -2,6 +2,8 @@
 //!
 //! Nodes are named n1, n2, ...: storage nodes first, then controllers. Groups are named g1, g2, ...
 //! A joining node brings a new group with a replica on that node.
+//!
+//! The *ledger* is the runtime's record of who holds each key, used to check durability.
 
 use super::admin::{self, ShardAdminCommand, parse_shard, resolve_shard};
 use super::app::ReplicaState;
@@ -40,7 +42,7 @@ use shardlab_storage::{Item, Key};
 
 const MAX_PRELOADED_KEYS: usize = 100_000;
 
-/// Upper bound for the replicas of a wiped node to vote again.
+/// Upper bound on the time until the replicas of a wiped node may vote again.
 const MAX_READMISSION_TIME: Duration = Duration::seconds(8);
 
 #[derive(Clone, Debug)]
@@ -136,7 +138,7 @@ impl Setup for Spec {
     }
 
     fn chapters() -> Vec<ReferenceSection> {
-        Vec::from([ReferenceSection::new("A sharded store", keywords::OPTIONS, |entry| {
+        Vec::from([ReferenceSection::new("Sharded store", keywords::OPTIONS, |entry| {
             let before = match entry.0 {
                 "split-size" | "split-load" | "versions" => "3 regions, ",
                 "reads" => "3 regions, versions 5s, ",
@@ -336,7 +338,7 @@ impl Setup for Spec {
 
     fn unsupported_command(&self, command: &ShardAdminCommand) -> Option<String> {
         (matches!(command, ShardAdminCommand::Drain(..)) && !self.features().group_per_shard)
-            .then(|| String::from("Replicas go to other machines only with: balance apart"))
+            .then(|| String::from("draining a node requires `balance group-per-shard`"))
     }
 
     fn unsupported_mode(&self, _: Duration) -> Option<String> {
@@ -363,7 +365,7 @@ impl Setup for Spec {
     fn admin_request(command: &AdminCommand) -> Option<Request> {
         match command {
             AdminCommand::SetWorkload(work) => Some(Request::SetWorkload(work.clone())),
-            // Departures go through the controller in `change`.
+            // Departures go through the controller in `apply_change`.
             AdminCommand::Leave | AdminCommand::Weight(_) => None,
         }
     }
@@ -399,6 +401,7 @@ fn zones(builder: &Builder<'_, Process>) -> FailureDomains {
     let zone = |node: NodeId| {
         let short_name = builder.short_name(node);
         let cluster = builder.location(&short_name, &builder.full_name(&short_name));
+        // (0, 0) is the default region and rack, which `FailureDomains` omits.
         Some((node, (cluster.region, cluster.rack))).filter(|it| it.1 != (0, 0))
     };
     FailureDomains(Rc::new(

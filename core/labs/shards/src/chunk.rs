@@ -5,7 +5,7 @@
 //! source derives the next chunk from it alone, so leader changes lose nothing and duplicate chunks
 //! are harmless.
 //!
-//! **Invariant:** every copied key is at least as new as at `upto_version`. For keys after
+//! **Invariant:** every copied key is at least as new as at `to_version`. For keys after
 //! `last_key` this holds for the previous round.
 
 use super::configuration::ShardId;
@@ -28,7 +28,7 @@ pub struct CopyCursor {
     pub upto_version: u64,
     /// `None` between rounds.
     pub last_key: Option<Key>,
-    /// State of lower client IDs was sent ahead of the handoff.
+    /// Deduplication and lock state of clients with lower IDs has already been sent.
     pub next_client: ClientId,
 }
 
@@ -83,6 +83,7 @@ pub struct MigrationChunk {
     pub end: CopyCursor,
     /// Versions of one key are adjacent.
     pub items: Rc<[Item]>,
+    /// Commit timestamps of those `items` that transactions wrote.
     pub backdated: Vec<BackdatedVersion>,
     /// Client state that does not fit in `handoff`.
     pub clients: Option<Rc<ClientStates>>,

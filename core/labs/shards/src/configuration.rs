@@ -19,6 +19,7 @@ use shardlab_storage::Key;
 /// The controller's group ID. Data groups start at 1.
 pub const CONTROLLER: GroupId = GroupId(0);
 
+/// Maximum number of configurations in one reply from the controller.
 pub const CONFIG_BATCH_SIZE: usize = 50;
 
 pub const MAX_SHARDS: u64 = 1_000;
@@ -68,18 +69,18 @@ pub enum ConfigChange {
     Resume(ShardId),
     /// Migration rate limit in bytes per second.
     Throttle(Option<u64>),
-    /// The original region and its new right half.
+    /// `left` keeps the original region's ID; `right` is new.
     Split(ShardId, ShardId, SplitCause),
-    /// The second region is absorbed by the first.
+    /// A region is merged into its left neighbour.
     Merge(ShardId, ShardId),
     BalanceLoad(ShardId, GroupId, LoadStats),
-    /// Carries the source and target group sizes in bytes.
+    /// `group_bytes` holds the sizes of the source and the target group.
     BalanceSize(ShardId, GroupId, [u64; 2]),
     /// A region moves to its neighbour's group in preparation for a merge.
     Colocate(ShardId, GroupId),
     /// Carries the source and target nodes.
     MoveReplica(GroupId, [NodeId; 2], MoveCause),
-    /// `false` undrains the node.
+    /// A node is drained, or undrained if `drained` is false.
     Drain(NodeId, bool),
 }
 
@@ -128,6 +129,7 @@ impl Hash for Configuration {
 }
 
 impl Configuration {
+    /// True if the operation must be sent to every group (scatter-gather).
     #[must_use]
     pub fn needs_scatter(&self, verb: OpKind) -> bool {
         matches!(verb, OpKind::Scan(_)) && self.regions.is_none() && self.groups.len() > 1

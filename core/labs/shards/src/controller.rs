@@ -134,22 +134,22 @@ impl ControllerError {
     #[must_use]
     pub fn message(self) -> &'static str {
         match self {
-            Self::Duplicate => "that was done before",
-            Self::AlreadyMember => "that group takes part already",
-            Self::UnknownGroup => "no such group takes part",
-            Self::LastGroup => "it is the last group, and the shards must lie somewhere",
-            Self::InvalidShard => "the shard lies there, or there is no such shard",
+            Self::Duplicate => "the command was already executed",
+            Self::AlreadyMember => "the group is already a member",
+            Self::UnknownGroup => "the group is not a member",
+            Self::LastGroup => "the last group cannot leave",
+            Self::InvalidShard => "the shard does not exist or is already on that group",
             Self::LimitReached => "there are too many groups or configurations",
             Self::GroupNotReady => "the group has no leader yet",
-            Self::InvalidBoundary => "no region can be cut or joined there",
-            Self::NotColocated => "the regions lie in two groups: move one of them first",
+            Self::InvalidBoundary => "no region can be split or merged at that key",
+            Self::NotColocated => "the regions belong to different groups; move one of them first",
             Self::HashSharded => {
-                "only regions are cut and joined, and here keys go by their hashes"
+                "splits and merges require range sharding"
             }
-            Self::StaleEpoch => "it was decided by another configuration",
-            Self::NoMigration => "there is no move of that shard to cancel",
-            Self::Unchanged => "that is so already",
-            Self::Superseded => "a later order about the same was carried out before",
+            Self::StaleEpoch => "the command is based on an outdated configuration",
+            Self::NoMigration => "the shard has no migration to cancel",
+            Self::Unchanged => "the setting is already in effect",
+            Self::Superseded => "a later conflicting command was already executed",
         }
     }
 }
@@ -224,36 +224,36 @@ impl Controller {
         }
     }
 
-    /// Executes a command at most once; `number` is its unique ID.
+    /// Executes a command at most once; `command_id` is its unique ID.
     #[cold]
     pub fn execute(
         &mut self,
         number: u64,
-        execute: &ControllerCommand,
+        command: &ControllerCommand,
     ) -> Result<Rc<Configuration>, ControllerError> {
         let last = self.last().cloned().ok_or(ControllerError::UnknownGroup)?;
         if self.has_processed(number) {
             return Err(ControllerError::Duplicate);
         }
         // IDs of automatic commands are hashes and carry no order.
-        let is_automatic = matches!(execute, ControllerCommand::IfEpoch(..));
-        let execute = match execute {
-            ControllerCommand::IfEpoch(seen, execute) if *seen == last.epoch => execute,
+        let is_automatic = matches!(command, ControllerCommand::IfEpoch(..));
+        let command = match command {
+            ControllerCommand::IfEpoch(seen, command) if *seen == last.epoch => command,
             ControllerCommand::IfEpoch(..) => {
                 self.processed.push(number);
                 return Err(ControllerError::StaleEpoch);
             }
-            execute => execute,
+            command => command,
         };
-        let execute = &last.resolve_key(execute);
-        if self.must_wait(&last, execute) {
+        let command = &last.resolve_key(command);
+        if self.must_wait(&last, command) {
             return Err(ControllerError::GroupNotReady);
         }
         self.processed.push(number);
         if self.configurations.len() >= MAX_CONFIGURATIONS {
             return Err(ControllerError::LimitReached);
         }
-        if let Some(subject) = self.subject(execute).filter(|_| !is_automatic) {
+        if let Some(subject) = self.subject(command).filter(|_| !is_automatic) {
             // The command was delayed, for example by a partition.
             if *self.latest_by_subject.entry(subject.clone()).or_default() > number {
                 return Err(ControllerError::Superseded);
@@ -261,7 +261,7 @@ impl Controller {
             self.latest_by_subject.insert(subject, number);
         }
         let (mut regions, mut topology) = (last.regions.clone(), last.topology.clone());
-        let (reason, groups, owners) = match execute {
+        let (reason, groups, owners) = match command {
             ControllerCommand::Join { selector: which, capacity, replicas, machines, zones } => {
                 let group =
                     self.register_group(&last, *which, *capacity, (*replicas, machines, zones))?;
@@ -351,7 +351,7 @@ impl Controller {
             | ControllerCommand::MoveKey(..)
             | ControllerCommand::ForKey(..)
             | ControllerCommand::IfEpoch(..) => {
-                let (reason, owners, table) = last.apply_region_command(execute)?;
+                let (reason, owners, table) = last.apply_region_command(command)?;
                 regions = table;
                 (reason, last.groups.clone(), owners)
             }

@@ -71,6 +71,7 @@ pub struct ShardData {
     mvcc: Option<Rc<mvcc::VersionHistory>>,
     locks: Option<Rc<locks::LockTable>>,
     window: ReadWindow,
+    /// Sequence number and outcome of each client's latest request.
     dedup_table: LayeredMap<(u32, Outcome)>,
     /// Version of the latest write; continues across migrations.
     version: u64,
@@ -232,7 +233,7 @@ impl ShardData {
         Outcome::Written(self.write(&op.key, value, at))
     }
 
-    /// Writes the key's next version. With MVCC, `at` is the leader's clock.
+    /// Writes the key's next version. With MVCC, `timestamp` is the leader's clock.
     fn write(&mut self, key: &Key, value: Value, at: Option<MvccTimestamp>) -> Rc<Item> {
         self.version = at.map_or(self.version + 1, |now| self.next_version(now));
         let item = Rc::new(Item { key: key.clone(), version: Version(self.version), value });

@@ -31,27 +31,27 @@ pub fn reason(config: &Configuration, nodes: &NodeTable) -> String {
         ConfigChange::Split(old, new, cause) => {
             let first = config.regions.as_ref().and_then(|it| it.bounds(new));
             let at = first.map_or_else(String::new, |(key, _)| format!(" at {key}"));
-            format!("s{} is cut{at}, s{} begins there{}", old.0, new.0, split_cause(cause))
+            format!("split s{}{at}, creating s{}{}", old.0, new.0, split_cause(cause))
         }
-        ConfigChange::Merge(left, absorbed) => format!("s{} is joined to s{}", absorbed.0, left.0),
+        ConfigChange::Merge(left, absorbed) => format!("merge s{} into s{}", absorbed.0, left.0),
         ConfigChange::BalanceLoad(shard, to, stats) => {
-            format!("s{} goes to {}: {}", shard.0, group_name(to), format_load(&stats))
+            format!("move s{} to {}: {}", shard.0, group_name(to), format_load(&stats))
         }
         ConfigChange::BalanceSize(shard, to, sizes) => {
             let [source_size, target_size] =
                 sizes.map(|it| shardlab_base::number::Number::bytes(it).format());
             format!(
-                "s{} goes to {}, which has {target_size}, from a group with {source_size}",
+                "move s{} to {} ({target_size}) from a group with {source_size}",
                 shard.0,
                 group_name(to)
             )
         }
         ConfigChange::Colocate(shard, to) => {
-            format!("s{} goes to {}, to be joined with its neighbour", shard.0, group_name(to))
+            format!("move s{} to {} to merge it with its neighbour", shard.0, group_name(to))
         }
         ConfigChange::MoveReplica(id, [from, to], stats) => {
             format!(
-                "a replica of {} goes from {} to {}: {}",
+                "move a replica of {} from {} to {}: {}",
                 group_name(id),
                 nodes.name(from),
                 nodes.name(to),
@@ -59,22 +59,22 @@ pub fn reason(config: &Configuration, nodes: &NodeTable) -> String {
             )
         }
         ConfigChange::Drain(node, true) => {
-            format!("{} is drained of its replicas", nodes.name(node))
+            format!("drain {}", nodes.name(node))
         }
-        ConfigChange::Drain(node, false) => format!("{} may have replicas again", nodes.name(node)),
-        ConfigChange::Initial => String::from("the first one"),
+        ConfigChange::Drain(node, false) => format!("undrain {}", nodes.name(node)),
+        ConfigChange::Initial => String::from("initial configuration"),
         ConfigChange::Join(id) => format!("{} joins", group_name(id)),
-        ConfigChange::Ready(id) => format!("{} is ready for its share", group_name(id)),
+        ConfigChange::Ready(id) => format!("{} is ready to receive shards", group_name(id)),
         ConfigChange::Leave(id) => format!("{} leaves", group_name(id)),
-        ConfigChange::Move(shard, to) => format!("s{} is laid on {}", shard.0, group_name(to)),
+        ConfigChange::Move(shard, to) => format!("move s{} to {}", shard.0, group_name(to)),
         ConfigChange::Cancel(shard, back) => {
-            format!("s{} stays with {}", shard.0, group_name(back))
+            format!("cancel the migration of s{}, which stays on {}", shard.0, group_name(back))
         }
-        ConfigChange::Pause(shard) => format!("the copy of s{} is to stand still", shard.0),
-        ConfigChange::Resume(shard) => format!("the copy of s{} is to go on", shard.0),
+        ConfigChange::Pause(shard) => format!("pause the migration of s{}", shard.0),
+        ConfigChange::Resume(shard) => format!("resume the migration of s{}", shard.0),
         ConfigChange::Throttle(limit) => rate_limit(limit),
         ConfigChange::NewDisk(node, _) => {
-            format!("{} came back with an empty disk", nodes.name(node))
+            format!("{} restarted with an empty disk", nodes.name(node))
         }
     }
 }
@@ -82,19 +82,19 @@ pub fn reason(config: &Configuration, nodes: &NodeTable) -> String {
 fn move_cause(move_cause: &MoveCause) -> String {
     match move_cause {
         MoveCause::Load(stats) => {
-            format!("the busiest machine bears {}, the mean is {}", stats.max, stats.mean)
+            format!("the busiest node has load {}, the mean is {}", stats.max, stats.mean)
         }
-        MoveCause::NodeDown => String::from("its machine does not answer"),
-        MoveCause::SharedDomain => String::from("it is too near to another one"),
-        MoveCause::Drained => String::from("its machine is drained"),
+        MoveCause::NodeDown => String::from("the node is down"),
+        MoveCause::SharedDomain => String::from("two replicas share a failure domain"),
+        MoveCause::Drained => String::from("the node is being drained"),
     }
 }
 
 fn split_cause(cause: SplitCause) -> String {
     match cause {
         SplitCause::Manual => String::new(),
-        SplitCause::Size(bytes) => format!(", as it has {}", Number::bytes(bytes).format()),
-        SplitCause::Load(load) => format!(", as it bears {load} operations a second"),
+        SplitCause::Size(bytes) => format!(" (size {})", Number::bytes(bytes).format()),
+        SplitCause::Load(load) => format!(" (load {load} ops/s)"),
     }
 }
 
@@ -102,26 +102,26 @@ fn split_cause(cause: SplitCause) -> String {
 pub fn hold_reason(hold_reason: &HoldReason) -> String {
     match hold_reason {
         HoldReason::Unsplittable(shard, why) => {
-            format!("s{} is busy, and is not cut: {}", shard.0, why.message())
+            format!("s{} is hot but cannot be split: {}", shard.0, why.message())
         }
         HoldReason::MergeBlocked(why) => {
-            format!("small neighbours are not joined: {}", why.message())
+            format!("adjacent small regions are not merged: {}", why.message())
         }
         HoldReason::NodeBalance(true) => {
-            String::from("nothing moves: no machine bears much more than the others")
+            String::from("no moves needed: nodes are balanced")
         }
         HoldReason::NodeBalance(false) => String::from(
-            "a machine bears more than the others, and no move of a leader or a replica helps",
+            "nodes are imbalanced, but no leader transfer or replica move would help",
         ),
         HoldReason::DrainBlocked(id) => format!(
-            "a replica of {} stays on a machine that is drained: no other machine can take it",
+            "a replica of {} remains on a drained node: no replacement node is available",
             group_name(*id)
         ),
         HoldReason::Balanced => {
-            String::from("nothing moves: no group bears much more than the others")
+            String::from("no moves needed: groups are balanced")
         }
         HoldReason::NoImprovement => String::from(
-            "nothing moves: one group bears more than others, and no move would change that",
+            "groups are imbalanced, but no shard move would help",
         ),
     }
 }
@@ -129,9 +129,9 @@ pub fn hold_reason(hold_reason: &HoldReason) -> String {
 fn rate_limit(limit: Option<u64>) -> String {
     match limit {
         Some(limit) => {
-            format!("copies take at most {}/s from each machine", Number::bytes(limit).format())
+            format!("throttle migrations to {}/s per node", Number::bytes(limit).format())
         }
-        None => String::from("copies take what they get"),
+        None => String::from("remove the migration rate limit"),
     }
 }
 
@@ -143,7 +143,7 @@ fn op(op: &Op) -> String {
 
 fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
     match (chunk.key_count(), chunk.items.len() as u64) {
-        _ if chunk.clients.is_some() => String::from("a part of what it knows of its clients"),
+        _ if chunk.clients.is_some() => String::from("a batch of per-client state"),
         (keys, all) if keys == all => pluralize(keys, "key"),
         (keys, all) => format!("{all} versions of {}", pluralize(keys, "key")),
     }
@@ -152,7 +152,7 @@ fn chunk_summary(chunk: &super::chunk::MigrationChunk) -> String {
 fn snapshot(read: &SnapshotRead) -> String {
     match &read.outcome {
         Outcome::Refused => {
-            format!("too old, versions before {} were collected", read.horizon.to_duration())
+            format!("snapshot too old, versions before {} were garbage-collected", read.horizon.to_duration())
         }
         outcome => format_outcome(outcome),
     }
@@ -174,7 +174,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 }
             }
             match groups.is_empty() {
-                true => String::from("alive"),
+                true => String::from("heartbeat"),
                 false => format!("{kind}: {}", groups.join(" ")),
             }
         }
@@ -194,35 +194,35 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         }
         Message::Response { outcome, .. } => format_outcome(outcome),
         Message::TxnResponse(it) => locks::status(it),
-        Message::Locked(_, key) => format!("{} is locked by another write", key.text()),
+        Message::Locked(_, key) => format!("{} is locked by another transaction", key.text()),
         Message::NotLeader { group: id, leader, .. } | Message::Redirect { group: id, leader } => {
             match leader {
                 Some(leader) => format!("{} leads {}", nodes.name(*leader), group_name(*id)),
-                None => format!("I do not lead {}", group_name(*id)),
+                None => format!("not the leader of {}", group_name(*id)),
             }
         }
         Message::NotServed { epoch, .. } => {
-            format!("that shard is not served here by configuration {epoch}")
+            format!("shard not served here in configuration {epoch}")
         }
         Message::GetConfigurations { after, .. } => {
-            format!("is there anything behind configuration {after}?")
+            format!("get configurations after {after}")
         }
         Message::Controller(_, command) => controller_command(command),
         Message::Configurations(list) => match list.last() {
             Some(last) => configured(last, nodes),
-            None => String::from("nothing new"),
+            None => String::from("no newer configuration"),
         },
         Message::Chunk(it) if it.is_dual_write => {
             let keys = it.items.iter().map(|item| item.key.text().into());
             let keys: Vec<String> = keys.collect();
             format!(
-                "{} was written in s{}, {} is to have it, too",
+                "dual write of {} in s{} to {}",
                 keys.join(" "),
                 it.shard.0,
                 group_name(it.to)
             )
         }
-        Message::Chunk(it) if it.is_probe() => format!("how far is your copy of s{}?", it.shard.0),
+        Message::Chunk(it) if it.is_probe() => format!("get the copy progress of s{}", it.shard.0),
         Message::Chunk(it) => {
             format!(
                 "s{} for {}: {}, {} B",
@@ -233,30 +233,30 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
             )
         }
         Message::ChunkAck { shard, cursor, .. } => match &cursor.last_key {
-            Some(key) => format!("the copy of s{} is at {}", shard.0, key.text()),
-            None => format!("the copy of s{} has version {}", shard.0, cursor.upto_version),
+            Some(key) => format!("s{} copied up to key {}", shard.0, key.text()),
+            None => format!("s{} copied up to version {}", shard.0, cursor.upto_version),
         },
         Message::DualWriteAck { shard, version, .. } => {
-            format!("version {version} of s{} is on our disks, too", shard.0)
+            format!("dual write committed: version {version} of s{}", shard.0)
         }
-        Message::Fetch { shard, key, .. } => format!("{} of s{} is wanted", key.text(), shard.0),
+        Message::Fetch { shard, key, .. } => format!("fetch {} from s{}", key.text(), shard.0),
         Message::AbortMigration { shard, epoch, .. } => {
-            format!("the move of s{} by configuration {epoch} is cancelled", shard.0)
+            format!("abort the migration of s{} (configuration {epoch})", shard.0)
         }
         Message::MigrationAborted { shard, epoch, .. } => {
-            format!("we never take s{} by configuration {epoch}", shard.0)
+            format!("migration of s{} aborted (configuration {epoch})", shard.0)
         }
-        Message::GetLoad(_) => String::from("how large and how busy are your shards?"),
-        Message::Idle => String::from("I lead no group"),
-        Message::TransferLeader(id, _) => format!("let another replica lead {}", group_name(*id)),
-        Message::CheckMembership(id) => format!("does {} still need my replica?", group_name(*id)),
-        Message::RemoveReplica(id, _) => format!("{} does not need your replica", group_name(*id)),
+        Message::GetLoad(_) => String::from("get shard sizes and load"),
+        Message::Idle => String::from("no load to report: not the leader of any group"),
+        Message::TransferLeader(id, _) => format!("transfer leadership of {}", group_name(*id)),
+        Message::CheckMembership(id) => format!("check membership in {}", group_name(*id)),
+        Message::RemoveReplica(id, _) => format!("remove the replica of {}", group_name(*id)),
         Message::LoadReport(report) => {
             let load: u64 = report.shards.iter().filter_map(|it| Some(it.load?.0)).sum();
-            format!("{} bears {load} operations a second", group_name(report.group))
+            format!("{} serves {load} ops/s", group_name(report.group))
         }
         Message::MigrationComplete { shard, epoch, .. } => {
-            format!("s{} of configuration {epoch} is on our disks", shard.0)
+            format!("migration of s{} complete (configuration {epoch})", shard.0)
         }
     }
 }
@@ -264,13 +264,13 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Raft(_) => "a group has something to do",
-        Timer::Work => "a leader has something to propose",
-        Timer::Poll => "ask for a new configuration",
-        Timer::Throttle => "copies may go on",
-        Timer::Retry => "send again what was refused",
-        Timer::Next => "the next operation",
-        Timer::Timeout(_) => "no answer yet",
+        Timer::Raft(_) => "Raft timer",
+        Timer::Work => "run the next queued task",
+        Timer::Poll => "poll for configurations",
+        Timer::Throttle => "resume throttled migrations",
+        Timer::Retry => "retry a rejected request",
+        Timer::Next => "start the next operation",
+        Timer::Timeout(_) => "request timeout",
     }
 }
 
@@ -279,46 +279,46 @@ pub fn request(request: &Request) -> String {
     match request {
         Request::Execute(it) => op(it),
         Request::Transaction(it) => format!("{} and {}", op(&it[0]), op(&it[1])),
-        Request::SnapshotRead(it, ago) => format!("{} as it was {ago} ago", op(it)),
-        Request::SetWorkload(Some(_)) => String::from("work"),
-        Request::SetWorkload(None) => String::from("stop working"),
+        Request::SnapshotRead(it, ago) => format!("{} as of {ago} ago", op(it)),
+        Request::SetWorkload(Some(_)) => String::from("start workload"),
+        Request::SetWorkload(None) => String::from("stop workload"),
         Request::Controller(_, command) => controller_command(command),
     }
 }
 
 fn controller_command(command: &ControllerCommand) -> String {
     match command {
-        ControllerCommand::Join { .. } => String::from("let a group join"),
+        ControllerCommand::Join { .. } => String::from("add a group"),
         ControllerCommand::Ready(id) => format!("{} is ready", group_name(*id)),
-        ControllerCommand::Leave(_) => String::from("let a group leave"),
-        ControllerCommand::Cancel(shard) => format!("cancel the move of s{}", shard.0),
-        ControllerCommand::Pause(shard) => format!("let the copy of s{} stand still", shard.0),
-        ControllerCommand::Resume(shard) => format!("let the copy of s{} go on", shard.0),
+        ControllerCommand::Leave(_) => String::from("remove a group"),
+        ControllerCommand::Cancel(shard) => format!("cancel the migration of s{}", shard.0),
+        ControllerCommand::Pause(shard) => format!("pause the migration of s{}", shard.0),
+        ControllerCommand::Resume(shard) => format!("resume the migration of s{}", shard.0),
         ControllerCommand::Throttle(limit) => rate_limit(*limit),
-        ControllerCommand::Drain(_, true) => String::from("drain a machine"),
-        ControllerCommand::Drain(_, false) => String::from("let a machine have replicas again"),
-        ControllerCommand::NewDisk(..) => String::from("my disk was emptied"),
-        ControllerCommand::Split(key, _) => format!("cut a region at {key}"),
+        ControllerCommand::Drain(_, true) => String::from("drain a node"),
+        ControllerCommand::Drain(_, false) => String::from("undrain a node"),
+        ControllerCommand::NewDisk(..) => String::from("register a replacement disk"),
+        ControllerCommand::Split(key, _) => format!("split a region at {key}"),
         ControllerCommand::IfEpoch(_, command) => controller_command(command),
         ControllerCommand::ForKey(key, command) => match &**command {
-            ControllerCommand::Cancel(_) => format!("cancel the move of the region of {key}"),
+            ControllerCommand::Cancel(_) => format!("cancel the migration of the region containing {key}"),
             ControllerCommand::Pause(_) => {
-                format!("let the copy of the region of {key} stand still")
+                format!("pause the migration of the region containing {key}")
             }
-            ControllerCommand::Resume(_) => format!("let the copy of the region of {key} go on"),
+            ControllerCommand::Resume(_) => format!("resume the migration of the region containing {key}"),
             other => controller_command(other),
         },
         ControllerCommand::MoveKey(key, to) => {
-            format!("lay the region of {key} on {}", group_name(*to))
+            format!("move the region containing {key} to {}", group_name(*to))
         }
-        ControllerCommand::Merge(key) => format!("join the region of {key} to the one before it"),
+        ControllerCommand::Merge(key) => format!("merge the region containing {key} into its left neighbour"),
         ControllerCommand::BalanceLoad(shard, to, _)
         | ControllerCommand::BalanceSize(shard, to, _)
         | ControllerCommand::Colocate(shard, to) => {
-            format!("let s{} go to {}", shard.0, group_name(*to))
+            format!("move s{} to {}", shard.0, group_name(*to))
         }
         ControllerCommand::MoveReplica(id, ..) => format!("move a replica of {}", group_name(*id)),
-        ControllerCommand::Move(shard, to) => format!("lay s{} on {}", shard.0, group_name(*to)),
+        ControllerCommand::Move(shard, to) => format!("move s{} to {}", shard.0, group_name(*to)),
     }
 }
 
@@ -332,9 +332,9 @@ fn configured(next: &Configuration, nodes: &NodeTable) -> String {
 }
 
 fn adopted(id: GroupId, it: &ConfigTransition) -> String {
-    let mut text = format!("{} goes by configuration {}", group_name(id), it.configuration.epoch);
+    let mut text = format!("{} adopts configuration {}", group_name(id), it.configuration.epoch);
     if !it.outgoing.is_empty() {
-        text += &format!(", gives away {}", shards(it.outgoing.iter().map(|(shard, _)| *shard)));
+        text += &format!(", hands off {}", shards(it.outgoing.iter().map(|(shard, _)| *shard)));
     }
     if !it.awaited.is_empty() {
         text += &format!(", awaits {}", shards(it.awaited.iter().map(|(shard, _)| *shard)));
@@ -350,29 +350,29 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
                 if *role == Role::Leader { TimelineLane::Protocol } else { TimelineLane::Network };
             let action = match role {
                 Role::Leader => "leads",
-                Role::Candidate => "stands for election in",
-                Role::PreCandidate => "asks whether it would win",
-                Role::Follower => "follows in",
+                Role::Candidate => "starts an election in",
+                Role::PreCandidate => "starts a pre-vote in",
+                Role::Follower => "becomes a follower in",
             };
             (lane, role.name(), format!("{action} {}, term {}", group_name(*id), term.0))
         }
         ShardEvent::Rejected { group: id, shard, .. } => (
             TimelineLane::Network,
-            "turned-away",
+            "not-served",
             format!("{} does not serve s{}", group_name(*id), shard.0),
         ),
         ShardEvent::AwaitingKey { group: id, shard, key } => {
             let text = format!(
-                "{} asks the old owner of s{} for {}",
+                "{} asks the migration source of s{} for {}",
                 group_name(*id),
                 shard.0,
                 key.text()
             );
-            (TimelineLane::Network, "held", text)
+            (TimelineLane::Network, "awaiting-key", text)
         }
         ShardEvent::WritePaused { shard, key, .. } => {
             let text =
-                format!("the write of {} waits until s{} has changed hands", key.text(), shard.0);
+                format!("write of {} is paused until the cutover of s{}", key.text(), shard.0);
             (TimelineLane::Network, "paused", text)
         }
         ShardEvent::MigrationStarted(it) => (
@@ -383,52 +383,60 @@ pub fn event(event: &ShardEvent, nodes: &NodeTable) -> EventDescription {
         ShardEvent::LeaderTransfer(it) => {
             let ((step, stats), name) = (&**it, |node| nodes.name(node));
             let text = format!(
-                "{} is to be led by {}, not {}: {}",
+                "transfers leadership of {} to {} from {}: {}",
                 group_name(step.region),
                 name(step.to),
                 name(step.from),
                 move_cause(stats)
             );
-            (TimelineLane::Protocol, "hands-over", text)
+            (TimelineLane::Protocol, "leader-transfer", text)
         }
         ShardEvent::Forwarded { shard, key, to } => {
             let text = match to {
-                Some(to) => format!("passes the call for {} on to {}", key.text(), group_name(*to)),
-                None => format!("the call for {} waits until s{} is here", key.text(), shard.0),
+                Some(to) => format!("forwards the request for {} to {}", key.text(), group_name(*to)),
+                None => format!("holds the request for {} until s{} arrives", key.text(), shard.0),
             };
             (TimelineLane::Network, "forwarded", text)
         }
         ShardEvent::FutureRead(by) => (
             TimelineLane::Protocol,
             "refused",
-            format!("refuses to read a moment that is {by} ahead of its clock"),
+            format!("rejects a read whose timestamp is {by} ahead of the local clock"),
         ),
         ShardEvent::ReplicaRemoved(id) => (
             TimelineLane::Protocol,
-            "retired",
+            "replica-removed",
             format!("deletes its replica of {}", group_name(*id)),
         ),
         ShardEvent::PlannerIdle(hold_reasons) => {
             let all: Vec<String> = hold_reasons.iter().map(hold_reason).collect();
-            (TimelineLane::Protocol, "left-as-is", all.join("; "))
+            (TimelineLane::Protocol, "planner-idle", all.join("; "))
         }
         ShardEvent::Applied { group: id, result, .. } => applied(*id, result, nodes),
     };
-    EventDescription::new(lane, kind, text)
+    let rejected_command = match event {
+        ShardEvent::Applied { result: ApplyResult::Rejected(command, _), .. } => {
+            Some(controller_command(command))
+        }
+        _ => None,
+    };
+    EventDescription { lane, kind, text, marker_label: None, rejected_command }
 }
 
+/// The event kind and text, if the transition splits or merges one of the group's regions.
 fn split_or_merge(it: &ConfigTransition) -> Option<(&'static str, String)> {
     match it.configuration.reason {
         ConfigChange::Split(old, new, _) if it.started.contains(&new) => {
-            Some(("region-cut", format!("s{} becomes s{} and s{}", old.0, old.0, new.0)))
+            Some(("region-split", format!("s{} splits into s{} and s{}", old.0, old.0, new.0)))
         }
         ConfigChange::Merge(left, absorbed) if it.stopped.contains(&absorbed) => {
-            Some(("region-joined", format!("s{} and s{} become s{}", left.0, absorbed.0, left.0)))
+            Some(("region-merged", format!("s{} and s{} merge into s{}", left.0, absorbed.0, left.0)))
         }
         _ => None,
     }
 }
 
+/// The timeline lane, event kind and text for an applied log entry.
 fn applied(
     id: GroupId,
     result: &ApplyResult,
@@ -436,7 +444,7 @@ fn applied(
 ) -> (TimelineLane, &'static str, String) {
     match result {
         ApplyResult::NoOp => {
-            (TimelineLane::Network, "applied", format!("{}: nothing to do", group_name(id)))
+            (TimelineLane::Network, "applied", format!("{}: no-op", group_name(id)))
         }
         ApplyResult::Configured(next) => {
             (TimelineLane::Protocol, "configured", configured(next, nodes))
@@ -447,18 +455,18 @@ fn applied(
                     ControllerCommand::Leave(GroupSelector::Home(_)),
                     ControllerError::UnknownGroup,
                 ) => {
-                    "that machine has no group of its own. Name a group (leave g1), or drain the machine"
+                    "the node has no group of its own; name a group (`leave g1`) or drain the node"
                 }
                 _ => why.message(),
             };
-            let text = format!("does not do \"{}\": {why}", controller_command(command));
+            let text = format!("rejects \"{}\": {why}", controller_command(command));
             (TimelineLane::Protocol, "refused", text)
         }
         ApplyResult::Bootstrapped(_) => {
-            (TimelineLane::Protocol, "founded", format!("{} begins", group_name(id)))
+            (TimelineLane::Protocol, "bootstrapped", format!("{} is bootstrapped", group_name(id)))
         }
         ApplyResult::Executed { shard, is_duplicate: true, .. } => {
-            let text = format!("{}: that was done before in s{}", group_name(id), shard.0);
+            let text = format!("{}: duplicate request in s{}", group_name(id), shard.0);
             (TimelineLane::Network, "applied", text)
         }
         ApplyResult::Executed { shard, outcome, .. } => {
@@ -484,19 +492,19 @@ fn applied(
         ApplyResult::Locked(lock) => (
             TimelineLane::Network,
             "locked",
-            format!("{}: a call meets the lock on {}", group_name(id), lock.key.text()),
+            format!("{}: a request is blocked by the lock on {}", group_name(id), lock.key.text()),
         ),
         ApplyResult::Collected(horizon, count) => {
             let (versions, horizon) = (pluralize(*count, "old version"), horizon.to_duration());
             (
                 TimelineLane::Network,
-                "collected",
-                format!("{} collects {versions} up to {horizon}", group_name(id)),
+                "garbage-collected",
+                format!("{} garbage-collects {versions} up to {horizon}", group_name(id)),
             )
         }
         ApplyResult::NotServed(shard) => (
             TimelineLane::Network,
-            "turned-away",
+            "not-served",
             format!("{} does not serve s{}", group_name(id), shard.0),
         ),
         ApplyResult::Adopted(it) => match split_or_merge(it) {
@@ -506,7 +514,7 @@ fn applied(
             None => (TimelineLane::Protocol, "adopted", adopted(id, it)),
         },
         ApplyResult::Installed(it) => {
-            let text = format!("{} has s{} now", group_name(id), it.chunk.shard.0);
+            let text = format!("{} installs s{}", group_name(id), it.chunk.shard.0);
             (TimelineLane::Protocol, "shard-installed", text)
         }
         ApplyResult::Copied(it) => {
@@ -516,15 +524,15 @@ fn applied(
         ApplyResult::ChecksumMismatch(it) => {
             let (shard, from) = (it.shard.0, group_name(it.from));
             let text = format!(
-                "{}: the copy of s{shard} is not what {from} has, and begins again",
+                "{}: checksum of s{shard} differs from that of {from}, restarting the copy",
                 group_name(id)
             );
-            (TimelineLane::Protocol, "copy-differs", text)
+            (TimelineLane::Protocol, "checksum-mismatch", text)
         }
         ApplyResult::IncomingAborted(shard, epoch) => {
             let text =
-                format!("{} never takes s{} by configuration {epoch}", group_name(id), shard.0);
-            (TimelineLane::Network, "forgone", text)
+                format!("{} aborts the incoming migration of s{} (configuration {epoch})", group_name(id), shard.0);
+            (TimelineLane::Network, "incoming-aborted", text)
         }
         ApplyResult::OutgoingAborted(shard, ..) => (
             TimelineLane::Protocol,
@@ -553,7 +561,7 @@ pub fn trigger(event: &ShardEvent, node: NodeId) -> Option<(&'static str, NodeId
             ApplyResult::Installed(..) => "shard-installed",
             ApplyResult::Released(..) => "shard-deleted",
             ApplyResult::OutgoingAborted(..) => "move-cancelled",
-            ApplyResult::ChecksumMismatch(_) => "copy-differs",
+            ApplyResult::ChecksumMismatch(_) => "checksum-mismatch",
             ApplyResult::TxnStep(it) => locks::trigger(it)?,
             _ => return None,
         },

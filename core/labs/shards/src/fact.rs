@@ -47,7 +47,7 @@ pub fn rows(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
             let number = client.router().configuration().epoch;
             Vec::from([
                 (String::from("Configuration"), alloc::format!("{number}")),
-                (String::from("Open"), pluralize(client.pending_count(), "operation")),
+                (String::from("Pending"), pluralize(client.pending_count(), "operation")),
             ])
         }
     }
@@ -228,8 +228,8 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
     let metrics = view.lab_metrics()?;
     let machines: Vec<ShardMachineView> =
         view.cluster.nodes().filter_map(|it| machine(&view, it)).collect();
-    let now = (view.cluster.now(), view.cluster.node_table());
-    let regions = regions(&view, metrics, now.0);
+    let (now, nodes) = (view.cluster.now(), view.cluster.node_table());
+    let regions = regions(&view, metrics, now);
     let (groups, led) = (metrics.groups.keys(), leaders(&view).collect::<BTreeMap<_, _>>());
     let groups = groups
         .map(|id| group_view(*id, led.get(id).copied(), metrics, &regions, &machines))
@@ -241,7 +241,7 @@ pub fn store(view: LabView<'_, Process>) -> Option<ShardedStoreView> {
         groups,
         machines,
         configurations: configurations
-            .map(|(at, it)| configuration(*at, it, metrics, now))
+            .map(|(at, it)| configuration(*at, it, metrics, now, nodes))
             .collect(),
         unavailable: metrics.unserved().map(shard_name).collect(),
         rate_limit: metrics.migration_control.rate_limit,
@@ -287,6 +287,7 @@ fn regions(
             let Some((first, next)) = table.bounds(shard) else { continue };
             let keys =
                 (String::from(&**first), next.map_or_else(String::new, |it| String::from(&**it)));
+            // `recent_ops` covers two seconds.
             let load = recent_ops.get(&shard).map_or(0, |count| count / 2);
             let (bytes, versions) = (local.data.live_bytes(), local.data.history_size().0);
             all.insert(shard, RegionView { keys, bytes, load, versions });
@@ -405,7 +406,7 @@ fn configuration(
     at: Time,
     it: &Configuration,
     metrics: &ShardMetrics,
-    (now, nodes): (Time, &NodeTable),
+    now: Time, nodes: &NodeTable,
 ) -> ConfigurationView {
     // Hide the return move of a shard that never left.
     let is_noop = |migration: &MigrationRecord| {

@@ -228,8 +228,8 @@ impl HeatMap {
         for first in shards.clone().step_by(shards_per_row) {
             let next = (first + shards_per_row).min(shards.end);
             let name = match next - 1 {
-                last if first == last => alloc::format!("s{first}"),
-                last => alloc::format!("s{first}–{last}"),
+                last_shard if first == last_shard => alloc::format!("s{first}"),
+                last_shard => alloc::format!("s{first}–{last_shard}"),
             };
             self.push_row(name, RowRange::Shards(first..next), buckets.len());
         }

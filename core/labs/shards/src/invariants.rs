@@ -43,6 +43,7 @@ pub struct ShardCheckers {
 }
 
 impl ShardCheckers {
+    /// The violation's message and the sequence numbers of its trace events.
     fn snapshot_violation(&self) -> Option<&(Rc<str>, [u32; 2])> {
         self.snapshots.as_ref()?.violation.as_ref()
     }
@@ -199,23 +200,23 @@ fn convergence_failure(metrics: &ShardMetrics) -> Option<String> {
     let mut groups = last.groups.iter().map(|group| &group.id);
     if let Some(group) = groups.find(behind) {
         let number = metrics.groups.get(group).map_or(0, |it| it.epoch);
-        return Some(format!("g{} goes by configuration {number} of {}", group.0, last.epoch));
+        return Some(format!("g{} is still at configuration {number} of {}", group.0, last.epoch));
     }
     let wrong = last.shards().find(|shard| {
         let owner = last.owner(*shard).and_then(|owner| metrics.groups.get(&owner));
         !owner.is_some_and(|it| it.serving.contains_key(shard) && !it.awaiting.contains(shard))
     });
     if let Some(shard) = wrong {
-        return Some(format!("the owner of s{} does not have it", shard.0));
+        return Some(format!("s{} is not served by its owner", shard.0));
     }
     let is_drained =
         |group: &&ReplicaGroup| group.machines.iter().any(|it| last.topology.is_drained(*it));
     let stays = last.groups.iter().find(is_drained).map(|it| it.id);
     if let Some(group) = stays.or(metrics.draining.first().map(|it| it.0)) {
-        return Some(format!("g{} still has a replica on a machine that is drained", group.0));
+        return Some(format!("g{} still has a replica on a drained node", group.0));
     }
     let left = metrics.moves.iter().find(|it| it.deleted_at.is_none())?;
-    Some(format!("g{} still keeps s{}, which it gave away", left.from.0, left.shard.0))
+    Some(format!("g{} has not deleted its copy of migrated shard s{}", left.from.0, left.shard.0))
 }
 
 impl Invariant<Process> for ShardInvariant {
@@ -223,8 +224,8 @@ impl Invariant<Process> for ShardInvariant {
         Some(match keyword {
             "one-owner" => Self::OneOwner,
             "settled" => Self::Settled,
-            "true-past" => Self::SnapshotConsistency,
-            "whole-pairs" => Self::TxnAtomicity,
+            "stable-snapshots" => Self::SnapshotConsistency,
+            "atomic-pairs" => Self::TxnAtomicity,
             "unlocked" => Self::Unlocked,
             _ => return None,
         })
@@ -247,11 +248,11 @@ impl Invariant<Process> for ShardInvariant {
     fn vacuous_reason(self, input: CheckerInput<'_>) -> Option<&'static str> {
         if self == Self::SnapshotConsistency {
             return (input.monitor.snapshot_read_count() == 0)
-                .then_some("no read of a snapshot was answered");
+                .then_some("no snapshot read completed");
         }
         if self == Self::TxnAtomicity {
             let is_idle = self.holds(input) && input.metrics.locks.committed() == 0;
-            return is_idle.then_some("no pair was committed");
+            return is_idle.then_some("no transaction committed");
         }
         if self == Self::Unlocked {
             return (input.metrics.locks.acquired == 0).then_some("no key was locked");
@@ -261,7 +262,7 @@ impl Invariant<Process> for ShardInvariant {
             input.metrics.split_merge_counts() != (0, 0) || input.metrics.replica_moves() > 0;
         let is_reconfigured = self == Self::Settled && is_changed;
         let is_idle = input.metrics.moves.is_empty() && !is_reconfigured;
-        (self.holds(input) && is_idle).then_some("no shard was to move")
+        (self.holds(input) && is_idle).then_some("no shard migration was started")
     }
 
     fn describe(self, clusters: &[CheckerInput<'_>], _: &NodeTable) -> String {
@@ -271,15 +272,15 @@ impl Invariant<Process> for ShardInvariant {
             Self::OneOwner => {
                 match clusters.iter().find_map(|input| input.monitor.dual_ownership) {
                     Some(DualOwnership { shard, groups: (one, other), .. }) => {
-                        format!("g{} and g{} served s{} at once", one.0, other.0, shard.0)
+                        format!("g{} and g{} served s{} at the same time", one.0, other.0, shard.0)
                     }
-                    None => format!("{} moved, none served twice", pluralize(moves, "shard")),
+                    None => format!("{} migrated, none served by two groups at once", pluralize(moves, "shard")),
                 }
             }
             Self::Settled => {
                 match clusters.iter().find_map(|input| convergence_failure(input.metrics)) {
                     Some(message) => message,
-                    None => format!("{} moved, nothing left behind", pluralize(moves, "shard")),
+                    None => format!("{} migrated, all groups converged", pluralize(moves, "shard")),
                 }
             }
             Self::SnapshotConsistency => {
@@ -288,7 +289,7 @@ impl Invariant<Process> for ShardInvariant {
                     None => {
                         let reads: usize =
                             clusters.iter().map(|input| input.monitor.snapshot_read_count()).sum();
-                        format!("{} found what was there then", pluralize(reads, "snapshot read"))
+                        format!("{} matched the committed history", pluralize(reads, "snapshot read"))
                     }
                 }
             }
@@ -300,14 +301,14 @@ impl Invariant<Process> for ShardInvariant {
                 None => {
                     let pairs: u64 =
                         clusters.iter().map(|input| input.metrics.locks.committed()).sum();
-                    let pairs = pluralize(pairs, "pair");
+                    let pairs = pluralize(pairs, "transaction");
                     match clusters
                         .iter()
                         .map(|input| input.monitor.atomicity.pending_count())
                         .sum::<usize>()
                     {
-                        0 => format!("{pairs} committed, none by half"),
-                        due => format!("{pairs} committed, {due} with a key not written so far"),
+                        0 => format!("{pairs} committed, none partially"),
+                        due => format!("{pairs} committed, {due} with the secondary key still pending"),
                     }
                 }
             },
@@ -321,7 +322,7 @@ impl Invariant<Process> for ShardInvariant {
                 None => {
                     let locks: u64 =
                         clusters.iter().map(|input| input.metrics.locks.acquired).sum();
-                    format!("{} set, none left", pluralize(locks, "lock"))
+                    format!("{} acquired, all released", pluralize(locks, "lock"))
                 }
             },
         }

@@ -3,191 +3,204 @@
 use shardlab_base::text::KeywordDoc;
 
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("shards", "a store of many groups, whose shards move while it serves")];
+    &[("shards", "a sharded store of Raft groups with online shard migration")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("shards", "shards   5 machines, 3 groups, 10 shards, 3 replicas")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("machines", "how many machines hold replicas: 5 machines"),
-    ("groups", "how many groups share the shards at first: 3 groups"),
-    ("shards", "into how many parts the keys are cut: 10 shards"),
+    ("machines", "number of storage nodes: 5 machines"),
+    ("groups", "initial number of Raft groups: 3 groups"),
+    ("shards", "number of hash shards: 10 shards"),
     (
         "regions",
-        "into how many stretches of keys they are cut at first, instead of shards: 3 regions",
+        "initial number of key ranges, for range sharding instead of hash sharding: 3 regions",
     ),
-    ("split-size", "a region with more bytes is cut: split-size 64kB"),
-    ("split-load", "a region with as many operations a second is cut: split-load 100/s"),
+    ("split-size", "size above which a region splits: split-size 64kB"),
+    ("split-load", "request rate at which a region splits: split-load 100/s"),
     (
         "balance",
-        "how shards are spread while it runs: balance load, balance count, balance size, balance off; with balance apart each has a group of its own, whose leader and replicas move by load",
+        "automatic balancing policy: balance load, balance count, balance size, balance off; \
+         balance group-per-shard gives each shard its own group and moves leaders and replicas by load",
     ),
-    ("replicas", "how many replicas a group has: 3 replicas"),
-    ("controllers", "how many more nodes keep the configurations: 3 controllers"),
-    ("poll", "how often machines ask for a new configuration: poll 100ms"),
+    ("replicas", "replicas per group: 3 replicas"),
+    ("controllers", "number of additional nodes that form the shard controller: 3 controllers"),
+    ("poll", "interval at which nodes poll for new configurations: poll 100ms"),
     (
         "moves",
-        "how shards go to their new owners: moves stop-copy, moves catch-up, moves on-demand, moves dual-write, moves atomic-slot",
+        "shard migration strategy: moves stop-copy, moves catch-up, moves on-demand, moves \
+         dual-write, moves atomic-slot",
     ),
     (
         "verify",
-        "a new owner holds its copy against the old owner's checksum before that deletes the shard, and has it copied again if they differ",
+        "verify each migration by checksum before the source deletes the shard, and copy it \
+         again on a mismatch",
     ),
     (
         "forward",
-        "a call for a shard that moves is not refused: it waits at the new owner, and the old one passes it on",
+        "instead of rejecting requests for a migrating shard, the source forwards them and the \
+         target holds them",
     ),
-    ("versions", "regions keep old versions of their keys for so long (MVCC): versions 5s"),
-    ("reads", "clients read what was there at one moment of their clocks: reads snapshot 2s ago"),
+    ("versions", "retention time of old MVCC versions: versions 5s"),
+    ("reads", "clients read a snapshot, timestamped by their own clock: reads snapshot 2s ago"),
     (
         "pairs",
-        "so many puts of traffic write two keys under locks, as \"put x 1 and put y 2\" does: pairs 30%",
+        "fraction of workload puts that become two-key transactions like \"put x 1 and put y \
+         2\": pairs 30%",
     ),
     (
         "lock-ttl",
-        "a lock that has stood for so long is rolled back, unless its primary was committed: lock-ttl 1s",
+        "time after which a lock is rolled back unless its primary committed: lock-ttl 1s",
     ),
-    ("snapshot", "how large a log may grow: snapshot every 64kB"),
+    ("snapshot", "Raft log size that triggers a snapshot: snapshot every 64kB"),
     (
         "breaker",
-        "after so many timeouts in a row a client lets fail for two seconds what needs that group: breaker 3",
+        "consecutive timeouts that open a client's circuit breaker for a group for two seconds: \
+         breaker 3",
     ),
-    ("timeout", "how long a client waits for one answer: timeout 500ms"),
-    ("deadline", "how long a client tries in all: deadline 5s"),
+    ("timeout", "client timeout per attempt: timeout 500ms"),
+    ("deadline", "client time limit per operation, including retries: deadline 5s"),
 ];
 
 pub const READ_MODES: &[KeywordDoc] =
-    &[("snapshot", "as of one moment, from the versions that regions keep: snapshot 2s ago")];
+    &[("snapshot", "read an MVCC snapshot: snapshot 2s ago")];
 
 pub const COMMANDS: &[KeywordDoc] = &[
     (
         "pause-move",
-        "the copy of a shard stands still; under stop-copy it is dark meanwhile, as are later ones for that group: pause-move s3",
+        "pause a migration; under stop-copy the shard stays unavailable, as do shards sent to \
+         the same group later: pause-move s3",
     ),
-    ("resume-move", "the copy of a shard goes on: resume-move s3"),
+    ("resume-move", "resume a paused migration: resume-move s3"),
     (
         "cancel-move",
-        "a shard stays with the group that it was to leave, or moves back if the new one serves it by then: cancel-move s3",
+        "cancel a migration, or move the shard back if the target already serves it: cancel-move s3",
     ),
     (
         "throttle-moves",
-        "how many bytes a second the copies from each machine may take: throttle-moves 200kB/s",
+        "limit the migration bandwidth per node: throttle-moves 200kB/s",
     ),
-    ("drain", "all leaders and replicas leave a machine, under balance apart: drain n2"),
-    ("undrain", "a machine may have replicas again: undrain n2"),
+    ("drain", "move all leaders and replicas off a node (requires balance group-per-shard): drain n2"),
+    ("undrain", "allow replicas on a drained node again: undrain n2"),
 ];
 
 /// Triggers for `when`.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("configured", "the controller has a new configuration"),
-    ("adopted", "a group goes by a new configuration"),
-    ("shard-sent", "the old owner sends a shard"),
-    ("shard-installed", "the new owner has a shard, and serves it"),
-    ("copy-differs", "a verified copy is not what the old owner has, and begins again"),
-    ("move-cancelled", "a shard that was to move stays with its group"),
-    ("region-cut", "a region has become two"),
-    ("region-joined", "two regions have become one"),
-    ("pair-locked", "both keys of a write of two keys are locked"),
-    ("pair-committed", "the primary of a write of two keys is committed"),
+    ("configured", "the controller commits a new configuration"),
+    ("adopted", "a group adopts a new configuration"),
+    ("shard-sent", "the source starts sending a shard"),
+    ("shard-installed", "the target installs a shard and starts serving it"),
+    ("checksum-mismatch", "checksum verification fails and the copy restarts"),
+    ("move-cancelled", "a migration is cancelled and the source keeps the shard"),
+    ("region-split", "a region splits"),
+    ("region-merged", "two regions merge"),
+    ("pair-locked", "a two-key transaction has locked both keys"),
+    ("pair-committed", "a two-key transaction commits its primary key"),
     ("lock-resolved", "a leader has rolled a lock forward or back"),
-    ("shard-deleted", "the old owner deletes a shard that it has given away"),
+    ("shard-deleted", "the source deletes a migrated shard"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("configurations", "how many configurations there have been"),
-    ("shard-moves", "shards that have gone from one group to another"),
-    ("cancelled-moves", "shards that were to move, and have stayed"),
-    ("verified-moves", "shards whose copy was found to be what the old owner had"),
-    ("bad-copies", "copies that were verified, differed, and were made again"),
-    ("shard-bytes", "bytes of the shards that have moved"),
-    ("dark-time", "how long a shard that moved was served by nobody, at most"),
+    ("configurations", "number of committed configurations"),
+    ("shard-moves", "completed shard migrations"),
+    ("cancelled-moves", "cancelled shard migrations"),
+    ("verified-moves", "migrations that passed checksum verification"),
+    ("checksum-mismatches", "copies that failed checksum verification and were restarted"),
+    ("shard-bytes", "bytes copied by completed migrations"),
+    ("shard-downtime", "longest time that a migrating shard was unavailable"),
     (
-        "key-dark",
-        "from the first refusal of a key whose shard moved until its new owner had it, at most",
+        "key-downtime",
+        "longest time from the first blocked request for a migrating key until the key was \
+         available again",
     ),
-    ("turned-away", "calls that a group refused, as it did not serve the shard"),
-    ("forwarded", "calls that a group passed on, as it had given the shard away"),
-    ("collected-versions", "old versions of keys that were let go"),
-    ("too-old", "snapshot reads that were refused, as the versions of their moment were collected"),
-    ("committed-pairs", "writes of two keys whose primary was committed"),
-    ("locks-met", "calls that met a lock, and were not done"),
-    ("locks-forward", "locks that a leader rolled forward, as their primary was committed"),
-    ("locks-back", "locks that a leader rolled back"),
-    ("locks-cut", "locks that stood in the new half of a region when it was cut"),
-    ("locks-moved", "locks that came to a new owner with their shard"),
+    ("wrong-shard-errors", "requests rejected because the group did not serve the shard"),
+    ("forwarded", "requests forwarded to another group during a migration"),
+    ("collected-versions", "MVCC versions removed by garbage collection"),
+    ("snapshot-too-old", "snapshot reads rejected for being below the GC horizon"),
+    ("committed-pairs", "two-key transactions whose primary key committed"),
+    ("lock-conflicts", "requests blocked by a lock"),
+    ("locks-rolled-forward", "locks that a leader rolled forward because their primary committed"),
+    ("locks-rolled-back", "locks that a leader rolled back"),
+    ("locks-split", "locks transferred to a new region by a split"),
+    ("locks-moved", "locks transferred to another group by a migration"),
     (
         "write-outage",
-        "how long nobody could write a shard, as its group had no leader or that was cut off, at most",
+        "longest time that a shard was unwritable because its group had no reachable leader",
     ),
     (
-        "keys-hit",
-        "the share of the loaded keys that nobody could write for longer than a second so",
+        "keys-affected",
+        "fraction of preloaded keys affected by a write outage longer than one second",
     ),
     (
-        "hit-directly",
-        "the share of operations that failed or took over a second, on keys of a group that lost its leader",
+        "affected-directly",
+        "fraction of operations that failed or took over a second on a group that lost its leader",
     ),
     (
-        "hit-indirectly",
-        "the share of operations that failed or took over a second as they needed such a group, too, or stood in line behind one that did",
+        "affected-indirectly",
+        "fraction of operations that failed or took over a second because they fanned out to a \
+         leaderless group or were queued behind a request to one",
     ),
-    ("alerts", "how often a gauge has crossed its threshold"),
+    ("alerts", "number of times a gauge exceeded its alert threshold"),
     (
         "size-variance",
-        "the deviation of the groups' bytes over their mean, in the worst second; alerts above 20%",
+        "peak coefficient of variation of group sizes; alerts above 20%",
     ),
     (
         "replica-lag",
-        "from the first entry that a replica lacked to the last of its group, at most; alerts above 30s",
+        "peak time between the oldest entry missing on a replica and its group's newest entry; \
+         alerts above 30s",
     ),
     (
         "scatter-ratio",
-        "the share of operations that went to all groups, in the worst second; alerts above 5%",
+        "peak fraction of operations sent to all groups in one second; alerts above 5%",
     ),
     (
         "worst-p99",
-        "the p99 of operations over all shards in the worst second; alerts above 1s; told by steps, up to 3.1 % too long",
+        "peak one-second p99 latency, overestimated by up to 3.1% by histogram buckets; alerts \
+         above 1s",
     ),
     (
         "migration-rate",
-        "bytes of shards that were copied in one second, at most; alerts if unthrottled in a busy time",
+        "peak bytes migrated per second; alerts if unthrottled under high load",
     ),
     (
         "hot-shard",
-        "what the busiest group bore of the mean, in the worst second; alerts above 150%",
+        "peak load of the busiest group relative to the mean; alerts above 150%",
     ),
-    ("unserved", "shards that nobody serves"),
-    ("region-count", "regions that there are"),
-    ("region-cuts", "regions that became two"),
-    ("region-joins", "regions that became one with their neighbour"),
-    ("group-count", "groups that take part"),
-    ("leader-moves", "how often a group's leader has handed over because the controller said so"),
-    ("replica-moves", "how often the controller has laid a replica on another machine"),
+    ("unserved", "shards that no group currently serves"),
+    ("region-count", "current number of regions"),
+    ("region-splits", "number of region splits"),
+    ("region-merges", "number of region merges"),
+    ("group-count", "current number of groups"),
+    ("leader-moves", "leadership transfers completed at the controller's request"),
+    ("replica-moves", "replicas that the controller moved to another node"),
     (
         "group-load",
-        "what the busiest group bore in the last two seconds, over the mean of all groups",
+        "load of the busiest group relative to the mean over the last two seconds",
     ),
 ];
 
 pub const DURATION_METRICS: &[&str] =
-    &["dark-time", "key-dark", "write-outage", "replica-lag", "worst-p99"];
+    &["shard-downtime", "key-downtime", "write-outage", "replica-lag", "worst-p99"];
 
 /// Metrics that are meaningless without client operations.
 pub const OPERATION_METRICS: &[&str] =
-    &["turned-away", "hit-directly", "hit-indirectly", "scatter-ratio", "worst-p99", "hot-shard"];
+    &["wrong-shard-errors", "affected-directly", "affected-indirectly", "scatter-ratio", "worst-p99", "hot-shard"];
 
 pub const INVARIANTS: &[KeywordDoc] = &[
     ("one-owner", "a shard is served by at most one group at a time"),
-    ("settled", "every group has the last configuration, and no shard is left behind, at the end"),
+    ("settled", "at the end, every group has the latest configuration and all migrations have finished"),
     (
-        "true-past",
-        "a snapshot read finds what was there at its moment, and no write comes beneath it later",
+        "stable-snapshots",
+        "a snapshot read sees exactly the writes up to its timestamp, and no later write commits \
+         at or below it",
     ),
     (
-        "whole-pairs",
-        "of a write of two keys both are written as of one moment, or neither, and no snapshot has half of it",
+        "atomic-pairs",
+        "a two-key transaction writes both keys at one timestamp or neither, and no snapshot \
+         sees only one",
     ),
-    ("unlocked", "every lock was committed or rolled back, at the end"),
+    ("unlocked", "at the end, every lock has been committed or rolled back"),
 ];
 
 pub const SUGGESTED_EXPECTATION: &str = "expect linearizable";

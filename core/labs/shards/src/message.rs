@@ -48,6 +48,7 @@ impl Hash for ForwardedRequest {
 }
 
 /// Migration messages identify a migration by `shard` and `epoch`; their `group` is the recipient.
+/// In responses to clients, `op` is the request's sequence number.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[repr(u32)]
 pub enum Message {
@@ -72,7 +73,7 @@ pub enum Message {
         /// Latest epoch known to the sender.
         after: u32,
         /// Return only the latest configuration.
-        last: bool,
+        latest_only: bool,
     },
     /// A controller command and its unique ID.
     Controller(u64, Rc<ControllerCommand>),
@@ -85,7 +86,7 @@ pub enum Message {
         epoch: u32,
         cursor: Box<CopyCursor>,
         /// The target has adopted `epoch`.
-        awaited: bool,
+        target_ready: bool,
     },
     /// Target to source: requests a key on demand.
     Fetch {
@@ -150,13 +151,13 @@ tagged!(Message {
     2 Response { op, outcome },
     3 NotLeader { op, group, leader },
     4 NotServed { op, epoch, hint },
-    5 GetConfigurations { after, last },
+    5 GetConfigurations { after, latest_only },
     6 Configurations(a),
     7 Chunk(a),
     8 MigrationComplete { group, shard, epoch },
     9 Redirect { group, leader },
     10 Controller(a, b),
-    11 ChunkAck { group, shard, epoch, cursor, awaited },
+    11 ChunkAck { group, shard, epoch, cursor, target_ready },
     12 Fetch { group, shard, epoch, key },
     13 DualWriteAck { group, shard, epoch, version, cursor },
     14 AbortMigration { group, shard, epoch },
@@ -228,26 +229,26 @@ impl Message {
             Self::Request(_, request) if request.operation.verb.is_read() => "read",
             Self::Request(..) => "write",
             Self::Forward(_) => "forwarded",
-            Self::Response { .. } | Self::TxnResponse(_) => "answer",
+            Self::Response { .. } | Self::TxnResponse(_) => "response",
             Self::Locked(..) => "locked",
-            Self::NotLeader { .. } | Self::Redirect { .. } => "elsewhere",
+            Self::NotLeader { .. } | Self::Redirect { .. } => "not leader",
             Self::NotServed { .. } => "not served",
-            Self::GetConfigurations { .. } => "configuration?",
+            Self::GetConfigurations { .. } => "get configuration",
             Self::Configurations(_) => "configuration",
-            Self::Chunk(chunk) if chunk.is_dual_write => "write for both",
-            Self::Chunk(_) => "shard",
-            Self::ChunkAck { .. } => "so far",
-            Self::DualWriteAck { .. } => "written too",
-            Self::Fetch { .. } => "key?",
-            Self::MigrationComplete { .. } => "shard taken",
-            Self::AbortMigration { .. } => "recall",
-            Self::MigrationAborted { .. } => "recalled",
-            Self::Controller(..) => "order",
-            Self::GetLoad(_) => "load?",
-            Self::LoadReport(_) | Self::Idle => "load",
-            Self::TransferLeader(..) => "hand over",
-            Self::CheckMembership(_) => "spare?",
-            Self::RemoveReplica(..) => "spare",
+            Self::Chunk(chunk) if chunk.is_dual_write => "dual write",
+            Self::Chunk(_) => "chunk",
+            Self::ChunkAck { .. } => "chunk ack",
+            Self::DualWriteAck { .. } => "dual write ack",
+            Self::Fetch { .. } => "fetch key",
+            Self::MigrationComplete { .. } => "migration complete",
+            Self::AbortMigration { .. } => "abort migration",
+            Self::MigrationAborted { .. } => "migration aborted",
+            Self::Controller(..) => "controller command",
+            Self::GetLoad(_) => "get load",
+            Self::LoadReport(_) | Self::Idle => "load report",
+            Self::TransferLeader(..) => "transfer leader",
+            Self::CheckMembership(_) => "check membership",
+            Self::RemoveReplica(..) => "remove replica",
         }
     }
 
@@ -291,6 +292,7 @@ pub enum Timer {
     Retry,
     /// Starts the next workload operation.
     Next,
+    /// The request with this sequence number timed out.
     Timeout(u32),
     /// Resumes rate-limited migrations.
     Throttle,

@@ -1,7 +1,7 @@
 //! Metrics derived from applied log entries.
 //!
 //! Each entry counts once, when the first replica applies it. Keys are accounted per group rather
-//! than per node.
+//! than per node in the *ledger*, the runtime's record of who holds each key.
 
 mod leaders;
 mod locks;
@@ -547,15 +547,15 @@ impl MetricsCollector for ShardMetrics {
     }
 
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
-        self.longest_downtime.filter(|_| name == "dark-time").map(|(_, seq)| seq)
+        self.longest_downtime.filter(|_| name == "shard-downtime").map(|(_, seq)| seq)
     }
 
     fn vacuous_reason(&self, name: &str) -> Option<&'static str> {
         let is_idle = match name {
-            "dark-time" | "key-dark" => self.moves.iter().all(|it| it.stopped_at.is_none()),
+            "shard-downtime" | "key-downtime" => self.moves.iter().all(|it| it.stopped_at.is_none()),
             _ => name == "shard-bytes",
         };
-        (is_idle && self.completed_migrations().next().is_none()).then_some("no shard has moved")
+        (is_idle && self.completed_migrations().next().is_none()).then_some("no shard was migrated")
     }
 
     fn aggregate<'m>(
@@ -566,12 +566,12 @@ impl MetricsCollector for ShardMetrics {
         let sum = |f: &dyn Fn(&Self) -> u64| -> u64 { clusters.clone().map(f).sum() };
         // Inapplicable metrics are absent rather than zero.
         match name {
-            "region-count" | "region-cuts" | "region-joins"
+            "region-count" | "region-splits" | "region-merges"
                 if !clusters.clone().any(Self::by_range) =>
             {
                 return None;
             }
-            "verified-moves" | "bad-copies"
+            "verified-moves" | "checksum-mismatches"
                 if !clusters
                     .clone()
                     .flat_map(|m| &m.moves)
@@ -585,7 +585,7 @@ impl MetricsCollector for ShardMetrics {
                 return None;
             }
             "forwarded" if !clusters.clone().any(|m| m.features.forwards) => return None,
-            "collected-versions" | "too-old"
+            "collected-versions" | "snapshot-too-old"
                 if clusters.clone().all(|m| m.features.version_retention.is_none()) =>
             {
                 return None;
@@ -604,37 +604,37 @@ impl MetricsCollector for ShardMetrics {
             "verified-moves" => Number::count(sum(&|m| {
                 m.completed_migrations().filter(|it| it.is_verified).count() as u64
             })),
-            "bad-copies" => {
+            "checksum-mismatches" => {
                 Number::count(sum(&|m| m.moves.iter().map(|it| it.checksum_failures).sum()))
             }
             "shard-bytes" => {
                 Number::bytes(sum(&|m| m.completed_migrations().map(|it| it.bytes).sum()))
             }
-            "dark-time" => {
+            "shard-downtime" => {
                 let downtime =
                     clusters.clone().flat_map(|m| m.moves.iter().map(|it| it.downtime(now).0));
                 Number::time(downtime.max().unwrap_or(0))
             }
-            "key-dark" => {
+            "key-downtime" => {
                 let moves = clusters.clone().flat_map(|m| m.moves.iter());
                 let waits = moves.flat_map(|it| it.key_waits.values().map(|span| span.0));
                 let open = clusters.clone().map(|m| m.longest_open_wait(now).0);
                 Number::time(waits.chain(open).max().unwrap_or(0))
             }
-            "turned-away" => Number::count(sum(&|m| m.rejected)),
+            "wrong-shard-errors" => Number::count(sum(&|m| m.rejected)),
             "forwarded" => Number::count(sum(&|m| m.forwarded)),
             "collected-versions" => Number::count(sum(&|m| m.collected)),
-            "too-old" => Number::count(sum(&|m| m.too_old)),
+            "snapshot-too-old" => Number::count(sum(&|m| m.too_old)),
             "write-outage" => {
                 let longest = clusters.clone().map(|m| m.outages.longest(now).0);
                 Number::time(longest.max().unwrap_or(0))
             }
-            "keys-hit" => {
+            "keys-affected" => {
                 let shares = clusters.clone().map(|m| m.outages.affected_share(now));
                 Number::share(shares.max().unwrap_or(0))
             }
-            "hit-directly" | "hit-indirectly" => {
-                let hit = sum(&|m| m.outages.degraded_ops[usize::from(name == "hit-indirectly")]);
+            "affected-directly" | "affected-indirectly" => {
+                let hit = sum(&|m| m.outages.degraded_ops[usize::from(name == "affected-indirectly")]);
                 Number::share(fraction_millionths(hit, sum(&|m| m.outages.operations).max(1)))
             }
             "alerts" => Number::count(sum(&|m| {
@@ -649,8 +649,8 @@ impl MetricsCollector for ShardMetrics {
             }
             "leader-moves" => Number::count(sum(&|m| m.leader_moves)),
             "replica-moves" => Number::count(sum(&Self::replica_moves)),
-            "region-cuts" => Number::count(sum(&|m| m.split_merge_counts().0)),
-            "region-joins" => Number::count(sum(&|m| m.split_merge_counts().1)),
+            "region-splits" => Number::count(sum(&|m| m.split_merge_counts().0)),
+            "region-merges" => Number::count(sum(&|m| m.split_merge_counts().1)),
             "group-load" => {
                 Number::ratio(clusters.clone().map(|m| m.group_load(now)).max().unwrap_or(0))
             }

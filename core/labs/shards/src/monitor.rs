@@ -26,6 +26,7 @@ pub struct Gauge {
     pub metric: &'static str,
     pub name: &'static str,
     pub to_number: fn(i64) -> Number,
+    /// In the gauge's unit: microseconds, bytes, or millionths for ratios.
     pub threshold: i64,
 }
 
@@ -58,7 +59,7 @@ pub const GAUGES: [Gauge; 6] = [
         threshold: 50_000,
     },
     Gauge { metric: "worst-p99", name: "p99 latency", to_number: time, threshold: 1_000_000 },
-    Gauge { metric: "migration-rate", name: "copied in a second", to_number: bytes, threshold: 0 },
+    Gauge { metric: "migration-rate", name: "migration rate", to_number: bytes, threshold: 0 },
     Gauge {
         metric: "hot-shard",
         name: "hottest group",
@@ -209,9 +210,9 @@ pub fn alerts(readings: &[GaugeSample]) -> Vec<Alert> {
                 let (name, shown) = (gauge.name, |value| (gauge.to_number)(value).format());
                 let value = shown(reading.values[at]);
                 let text = match (is_over, at) {
-                    (true, _) => format!("alert over: {name} {value}"),
+                    (true, _) => format!("alert resolved: {name} {value}"),
                     (false, MIGRATION_RATE) => {
-                        format!("alert: {value} {name}, unthrottled in a busy time")
+                        format!("alert: {name} {value}/s, unthrottled under high load")
                     }
                     (false, _) => {
                         format!("alert: {name} {value}, above {}", shown(gauge.threshold))
@@ -258,7 +259,7 @@ mod tests {
         let actual: Vec<_> =
             alerts(&monitor.readings).into_iter().map(|it| (it.at.0, it.text)).collect();
         let raised = (37_000_000, "alert: replication lag 31 s, above 30 s".into());
-        assert_eq!(actual, [raised, (41_000_000, "alert over: replication lag 0 ms".into())]);
+        assert_eq!(actual, [raised, (41_000_000, "alert resolved: replication lag 0 ms".into())]);
     }
 
     #[test]

@@ -8,6 +8,7 @@ use shardlab_base::{Duration, Time};
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
+/// Outages and operations that last longer than this count as user-visible.
 const NOTICEABLE: Duration = Duration::seconds(1);
 
 #[derive(Clone, Debug, Default)]

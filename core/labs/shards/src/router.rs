@@ -87,7 +87,7 @@ impl ShardRouter {
         let to = controllers[(ctx.id.index() + self.refresh_count) % controllers.len()];
         self.refresh_count += 1;
         let after = self.configuration.epoch;
-        ctx.send(to, Message::GetConfigurations { after, last: true });
+        ctx.send(to, Message::GetConfigurations { after, latest_only: true });
     }
 
     fn serving_group(&self, shard: ShardId) -> Option<GroupId> {
@@ -197,14 +197,14 @@ impl ShardRouter {
     }
 
     /// Sends a request to the group's presumed leader.
-    fn call(&mut self, group: GroupId, call: Rc<ClientRequest>, ctx: &mut ProcessContext<'_>) {
+    fn call(&mut self, group: GroupId, request: Rc<ClientRequest>, ctx: &mut ProcessContext<'_>) {
         let machines = self.machines(group).unwrap_or_default();
         if machines.is_empty() {
             return self.refresh_config(ctx);
         }
         let any = machines[ctx.rng.below(machines.len() as u64) as usize];
         let to = *self.leaders.entry(group).or_insert(any);
-        ctx.send(to, Message::Request(group, call));
+        ctx.send(to, Message::Request(group, request));
     }
 
     /// Groups still needed in this scan round, each with one missing shard.

@@ -91,8 +91,10 @@ pub struct Server {
     host: Host<ShardsApp>,
     /// Gapless history from epoch 1.
     configurations: Vec<Rc<Configuration>>,
-    /// Index of the polled controller, and whether it has replied.
-    poll_target: (usize, bool),
+    /// Index of the controller being polled, modulo the number of controllers.
+    polled_controller: usize,
+    poll_answered: bool,
+    /// Controller commands that are not yet executed, with their IDs.
     pending_commands: Vec<(u64, Rc<ControllerCommand>)>,
     /// Set once the original disk has been lost.
     disk_id: Option<u64>,
@@ -124,8 +126,8 @@ pub struct Server {
     watched_locks: Vec<resolve::WatchedLock>,
     load_trackers: BTreeMap<(GroupId, ShardId), LoadTracker>,
     planner: planner::Planner,
-    /// Set if a locally led group had work since the last poll; the controller always has. Changes
-    /// are reconciled immediately, so a poll can otherwise skip reconciliation.
+    /// Set if a locally led group had work since the last poll, which is always true of the
+    /// controller group. Changes are reconciled immediately, so other polls skip reconciliation.
     needs_reconcile: bool,
     /// Reused across steps to avoid allocation, as is `reconcile_buffer`.
     effect_buffer: Vec<Effect<Host<ShardsApp>>>,
@@ -159,7 +161,7 @@ impl Server {
             config: config.clone(),
             host,
             configurations: Vec::from([config.initial_config.clone()]),
-            poll_target: (ctx.id.index(), true),
+            polled_controller: ctx.id.index(), poll_answered: true,
             pending_commands: Vec::new(),
             disk_id: durable.disk_id,
             disk_announced_at: None,
@@ -251,7 +253,7 @@ impl Server {
         self.host.member(group).filter(|it| it.node().role() == Role::Leader)
     }
 
-    // --- The host --------------------------------------------------------------------------------
+    // --- Raft host -------------------------------------------------------------------------------
 
     /// Call at most once per step. `client` is the originator of a proposal.
     fn step_host(
@@ -497,35 +499,35 @@ impl Server {
         }
     }
 
-    // --- Others ----------------------------------------------------------------------------------
+    // --- Server messages -------------------------------------------------------------------------
 
     #[cold]
     fn receive(&mut self, from: NodeId, message: Message, ctx: &mut ProcessContext<'_>) {
         match message {
-            Message::GetConfigurations { after, last } => {
-                self.send_configurations(from, after, last, ctx);
+            Message::GetConfigurations { after, latest_only } => {
+                self.send_configurations(from, after, latest_only, ctx);
             }
             Message::Configurations(list) => self.on_configurations(&list, ctx),
             Message::Controller(number, order) => self.on_command(number, order, ctx),
             Message::Chunk(chunk) => self.on_chunk(from, &chunk, ctx),
-            Message::ChunkAck { shard, epoch: number, cursor, awaited, .. } => {
-                self.on_chunk_ack((shard, number), (*cursor, awaited), ctx);
+            Message::ChunkAck { shard, epoch, cursor, target_ready, .. } => {
+                self.on_chunk_ack((shard, epoch), (*cursor, target_ready), ctx);
             }
-            Message::DualWriteAck { group, shard, epoch: number, version, cursor } => {
-                self.on_dual_write_ack((shard, number), (version, *cursor), ctx);
+            Message::DualWriteAck { group, shard, epoch, version, cursor } => {
+                self.on_dual_write_ack((shard, epoch), (version, *cursor), ctx);
                 self.reconcile(group, ctx);
             }
-            Message::AbortMigration { group, shard, epoch: number } => {
-                self.on_abort(from, group, (shard, number), ctx);
+            Message::AbortMigration { group, shard, epoch } => {
+                self.on_abort(from, group, (shard, epoch), ctx);
             }
-            Message::MigrationAborted { group, shard, epoch: number } => {
-                self.on_aborted(from, group, (shard, number), ctx);
+            Message::MigrationAborted { group, shard, epoch } => {
+                self.on_aborted(from, group, (shard, epoch), ctx);
             }
-            Message::MigrationComplete { group, shard, epoch: number } => {
-                self.on_migration_complete(group, (shard, number), ctx);
+            Message::MigrationComplete { group, shard, epoch } => {
+                self.on_migration_complete(group, (shard, epoch), ctx);
             }
-            Message::Fetch { group, shard, epoch: number, key } => {
-                self.on_fetch(from, group, (shard, number), &key, ctx);
+            Message::Fetch { group, shard, epoch, key } => {
+                self.on_fetch(from, group, (shard, epoch), &key, ctx);
             }
             Message::Redirect { group, leader } => self.on_redirect(group, leader, ctx),
             Message::GetLoad(number) => self.on_get_load(from, number, ctx),
@@ -552,12 +554,12 @@ impl Server {
         &self,
         to: NodeId,
         after: u32,
-        last: bool,
+        latest_only: bool,
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(member) = self.host.member(CONTROLLER) else { return };
         let newer = member.state().controller.after(after);
-        let newer = match last {
+        let newer = match latest_only {
             true => &newer[newer.len().saturating_sub(1)..],
             false => &newer[..newer.len().min(CONFIG_BATCH_SIZE)],
         };

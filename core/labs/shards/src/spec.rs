@@ -19,7 +19,7 @@ const MAX_INITIAL_REGIONS: u64 = 500;
 const MIN_POLL_INTERVAL: Duration = Duration::millis(5);
 
 pub(super) const NO_VERSIONS: &str =
-    "A snapshot needs old versions. Such as: shards 3 regions, versions 5s";
+    "snapshot reads require MVCC; enable it as in `shards 3 regions, versions 5s`";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Spec {
@@ -54,12 +54,12 @@ pub struct Spec {
 /// Reads `snapshot`, or `snapshot 2s ago`.
 pub(super) fn parse_snapshot(reader: &mut Reader<'_, '_>) -> ParseResult<Duration> {
     if !reader.accept("snapshot") {
-        return reader.fail(String::from("Such as: reads snapshot, or: reads snapshot 2s ago"));
+        return reader.expected_next("`snapshot` or `snapshot 2s ago`");
     }
     if reader.peek().is_none_or(|token| token.raw == ",") {
         return Ok(Duration::ZERO);
     }
-    let ago = reader.duration("how long ago, such as 2s ago")?;
+    let ago = reader.duration("a snapshot age such as `2s ago`")?;
     reader.accept("ago");
     Ok(ago)
 }
@@ -104,9 +104,9 @@ impl Spec {
                 reader.next_token();
                 reader.accept("every");
                 self.poll_interval =
-                    reader.duration("how often machines ask for a new configuration")?;
+                    reader.duration("a poll interval")?;
                 if self.poll_interval < MIN_POLL_INTERVAL {
-                    return reader.fail(format!("No more often than every {MIN_POLL_INTERVAL}."));
+                    return reader.expected(&format!("a poll interval of at least {MIN_POLL_INTERVAL}"));
                 }
             }
             "moves" | "move" => {
@@ -117,8 +117,7 @@ impl Spec {
                 else {
                     let keywords: Vec<&str> =
                         STRATEGIES.iter().map(|(_, keyword, _)| *keyword).collect();
-                    return reader
-                        .fail(format!("Shards move by: moves {}.", keywords.join(", moves ")));
+                    return reader.expected_next(&format!("one of `{}`", keywords.join("`, `")));
                 };
                 self.strategy = *strategy;
                 reader.next_token();
@@ -130,9 +129,9 @@ impl Spec {
             "snapshot" | "snapshots" => {
                 reader.next_token();
                 reader.accept("every");
-                self.log_bytes = reader.bytes("how large the log may grow", 1_000_000_000)?;
+                self.log_bytes = reader.bytes("a maximum log size", 1_000_000_000)?;
                 if self.log_bytes < 100 {
-                    return reader.fail(String::from("A log of less than 100B holds nothing."));
+                    return reader.expected("a maximum log size of at least 100B");
                 }
             }
             "forward" => {
@@ -141,16 +140,16 @@ impl Spec {
             }
             "pairs" => {
                 reader.next_token();
-                self.txn_ppm = reader.fraction("how many puts write two keys")?;
+                self.txn_ppm = reader.fraction("a fraction of puts")?;
             }
             "lock-ttl" => {
                 reader.next_token();
-                self.lock_ttl = reader.duration("how long a lock may stand")?;
+                self.lock_ttl = reader.duration("a lock TTL")?;
             }
             "versions" => {
                 reader.next_token();
                 self.version_retention =
-                    Some(reader.duration("how long old versions are kept, such as 5s")?);
+                    Some(reader.duration("a version retention time such as `5s`")?);
             }
             "reads" => {
                 reader.next_token();
@@ -159,31 +158,33 @@ impl Spec {
             }
             "breaker" => {
                 reader.next_token();
-                let what = "after how many timeouts in a row a client stops asking a group";
+                let what = "a number of consecutive timeouts";
                 self.breaker_threshold = Some(reader.count(what, 1, 1_000)? as u32);
             }
             "split-size" => {
                 reader.next_token();
                 self.limits.split_bytes =
-                    reader.bytes("how large a region may be before it is cut", 1_000_000_000)?;
+                    reader.bytes("a maximum region size", 1_000_000_000)?;
                 self.limits.merge_bytes = self.limits.split_bytes / 4;
             }
             "split-load" => {
                 reader.next_token();
                 if !reader.line().tokens.iter().any(|it| matches!(it.raw, "region" | "regions")) {
-                    reader.warn(String::from("Hashed shards are never cut. Regions are: shards 1 region, split-load 100/s"));
+                    reader.warn(String::from("`split-load` has no effect on hash shards; use \
+                     regions, as in `shards 1 region, split-load 100/s`"));
                 }
-                let what = "how busy a region may be before it is cut, such as 100/s";
+                let what = "a request rate such as `100/s`";
                 self.limits.split_load = (reader.amount(what, Unit::Rate)? / 1_000_000).max(1);
             }
             "balance" => {
                 reader.next_token();
-                let keyword = reader.peek_text();
+                let keyword = match reader.peek_text() {
+                    "apart" => "group-per-shard", // Legacy alias.
+                    keyword => keyword,
+                };
                 let Some((balance, _)) = BALANCE_MODES.iter().find(|(_, known)| *known == keyword)
                 else {
-                    return reader.fail(String::from(
-                        "Shards are spread by: balance load, balance count, balance size, balance apart, balance off.",
-                    ));
+                    return reader.expected_next("one of `load`, `count`, `size`, `group-per-shard`, `off`");
                 };
                 self.balance = Some(*balance);
                 reader.next_token();
@@ -199,14 +200,14 @@ impl Spec {
         let count = if is_word {
             0
         } else {
-            reader.count("a number of machines, or an option", 0, 1_000_000)?
+            reader.count("a count or an option", 0, 1_000_000)?
         };
         let what = reader.peek_text();
         if let "shards" | "shard" | "regions" | "region" = what {
             let by_range = what.starts_with("region");
             if self.has_explicit_count && by_range != self.by_range {
                 return reader.fail(String::from(
-                    "Keys are spread over shards by their hashes, or over regions by their order. Say one of both.",
+                    "`shards` (hash sharding) and `regions` (range sharding) are mutually exclusive",
                 ));
             }
             (self.has_explicit_count, self.by_range) = (true, by_range);
@@ -221,14 +222,16 @@ impl Spec {
             "controllers" | "controller" => (&mut self.controllers, MAX_REPLICAS),
             other => {
                 return reader.fail(format!(
-                    "\"{other}\" is nothing that a sharded store has. It has: machines, groups, shards, regions, \
-                     replicas, controllers, poll 100ms, moves catch-up, verify, forward, versions 5s, reads snapshot, pairs 30%, lock-ttl 1s, snapshot every 64kB, breaker 3, timeout, deadline."
+                    "unknown option `{other}`; expected one of: machines, groups, shards, \
+                     regions, replicas, controllers, split-size, split-load, balance, poll, \
+                     moves, verify, forward, versions, reads, pairs, lock-ttl, snapshot, \
+                     breaker, timeout, deadline"
                 ));
             }
         };
         if !(1..=max).contains(&count) {
             return reader
-                .fail(format!("A sharded store has 1 to {max} {what}, such as: 3 {what}"));
+                .fail(format!("expected 1 to {max} {what}, as in `3 {what}`"));
         }
         *number = count as u32;
         Ok(())
@@ -259,14 +262,14 @@ impl Spec {
     pub fn validate(&self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if self.version_retention.is_some() && !self.by_range {
             return reader
-                .fail(String::from("Only regions keep versions. Such as: 3 regions, versions 5s"));
+                .fail(String::from("`versions` requires range sharding, as in `3 regions, versions 5s`"));
         }
         if self.read_staleness.is_some() && self.version_retention.is_none() {
             return reader.fail(String::from(NO_VERSIONS));
         }
         if self.replicas > self.machines {
             return reader.fail(format!(
-                "{} replicas of a group need as many machines, and there are {}.",
+                "expected at least {} machines (one per replica), found {}",
                 self.replicas, self.machines
             ));
         }
@@ -296,7 +299,7 @@ mod tests {
     #[test]
     fn parses_options() {
         let spec = read("4 machines, 2 groups, 12 shards, 1 replica, 1 controller, poll 20ms")
-            .expect("it reads");
+            .expect("options should parse");
         assert_eq!((spec.machines, spec.groups, spec.shards), (4, 2, 12));
         assert_eq!(
             (spec.replicas, spec.controllers, spec.poll_interval),
@@ -306,7 +309,7 @@ mod tests {
 
     #[test]
     fn regions_default_to_load_balancing() {
-        let policy = |text| read(text).expect("it reads").policy();
+        let policy = |text| read(text).expect("options should parse").policy();
         assert_eq!(policy("10 shards"), None);
         assert_eq!(
             policy("10 shards, balance count").map(|it| it.balance),
@@ -314,22 +317,22 @@ mod tests {
         );
         assert_eq!(policy("1 region").map(|it| it.balance), Some(BalanceMode::Load));
         let custom = policy("balance off, 1 region, split-size 40kB, split-load 50/s");
-        let custom = custom.expect("regions are cut");
+        let custom = custom.expect("range sharding should enable the planner");
         assert_eq!((custom.balance, custom.limits.split_load), (BalanceMode::Off, 50));
         assert_eq!((custom.limits.split_bytes, custom.limits.merge_bytes), (40_000, 10_000));
-        assert!(read("balance weight").is_err_and(|message| message.contains("balance load")));
+        assert!(read("balance weight").is_err_and(|message| message.contains("one of `load`")));
     }
 
     #[test]
     fn rejects_invalid_options() {
         let refused = |text| read(text).map(|_| ()).unwrap_err();
-        assert!(refused("2 machines").contains("need as many machines"));
+        assert!(refused("2 machines").contains("one per replica"));
         assert!(refused("0 shards").contains("1 to 1000"));
-        assert!(refused("5 vnodes").contains("nothing that a sharded store has"));
-        assert!(refused("foo").contains("It has: machines"));
-        assert!(refused("versions 1s").contains("Only regions"));
-        assert!(refused("1 region, reads snapshot 1s ago").contains("needs old versions"));
-        assert!(refused("poll 1ms").contains("No more often"));
-        assert!(refused("10 shards, 2 regions").contains("Say one of both"));
+        assert!(refused("5 vnodes").contains("unknown option `vnodes`"));
+        assert!(refused("foo").contains("expected one of: machines"));
+        assert!(refused("versions 1s").contains("requires range sharding"));
+        assert!(refused("1 region, reads snapshot 1s ago").contains("require MVCC"));
+        assert!(refused("poll 1ms").contains("poll interval of at least"));
+        assert!(refused("10 shards, 2 regions").contains("mutually exclusive"));
     }
 }

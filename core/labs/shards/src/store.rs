@@ -136,9 +136,13 @@ pub enum InstallResult {
 #[derive(Clone, Debug, PartialEq, Hash)]
 pub struct ConfigTransition {
     pub configuration: Rc<Configuration>,
+    /// Shards that the group stopped serving.
     pub stopped: Vec<ShardId>,
+    /// Shards that the group started serving.
     pub started: Vec<ShardId>,
+    /// Incoming shards with their source groups.
     pub awaited: Vec<(ShardId, GroupId)>,
+    /// Outgoing shards with their target groups.
     pub outgoing: Vec<(ShardId, GroupId)>,
 }
 
@@ -152,7 +156,7 @@ pub struct GroupStore {
     configuration: Option<Rc<Configuration>>,
     shards: BTreeMap<ShardId, LocalShard>,
     outgoing_shards: BTreeMap<(ShardId, u32), Rc<OutgoingShard>>,
-    /// Partial copies by shard and epoch.
+    /// Partial copies. Like the other migration maps, keyed by shard and epoch.
     incoming: BTreeMap<(ShardId, u32), IncomingShard>,
     aborted_incoming: BTreeMap<(ShardId, u32), ()>,
     aborted_outgoing: BTreeMap<(ShardId, u32), ()>,
@@ -247,19 +251,19 @@ impl GroupStore {
     }
 
     /// Executes a request. Fails with the shard ID if the key cannot be served here.
-    pub fn call(&mut self, call: &ClientRequest) -> Result<(ShardId, ExecResult), ShardId> {
-        let shard = self.shard_for(call);
-        if let OpKind::Scan(count) = call.operation.verb {
+    pub fn call(&mut self, request: &ClientRequest) -> Result<(ShardId, ExecResult), ShardId> {
+        let shard = self.shard_for(request);
+        if let OpKind::Scan(count) = request.operation.verb {
             return Ok((
                 shard,
-                ExecResult::Executed(self.scan(shard, &call.operation.key, count).ok_or(shard)?),
+                ExecResult::Executed(self.scan(shard, &request.operation.key, count).ok_or(shard)?),
             ));
         }
-        if !self.serves(shard) || self.fetch_source(shard, &call.operation.key).is_some() {
+        if !self.serves(shard) || self.fetch_source(shard, &request.operation.key).is_some() {
             return Err(shard);
         }
         let local = self.shards.get_mut(&shard).ok_or(shard)?;
-        Ok((shard, Rc::make_mut(&mut local.data).apply(call)))
+        Ok((shard, Rc::make_mut(&mut local.data).apply(request)))
     }
 
     /// Returns `None` unless `next` is the next epoch and the store is settled.

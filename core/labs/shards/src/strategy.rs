@@ -30,11 +30,11 @@ impl CopyBatch {
     /// A final batch that claims all keys were copied. Used by planted bugs.
     #[must_use]
     pub fn handoff_only(data: &ShardData, cursor: &CopyCursor) -> Self {
-        let upto = data.version();
+        let version = data.version();
         let upto = CopyCursor {
             round: cursor.round + 1,
-            from_version: upto + 1,
-            upto_version: upto,
+            from_version: version + 1,
+            upto_version: version,
             last_key: None,
             ..*cursor
         };
@@ -43,8 +43,8 @@ impl CopyBatch {
 }
 
 pub trait MigrationProtocol {
-    /// True if the source may stop serving. `awaited` means that the target has adopted the epoch.
-    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool;
+    /// True if the source may stop serving. The target is ready once it has adopted the epoch.
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool;
 
     /// `stopped` means that the source no longer serves the shard, so its data is frozen.
     fn next_batch(
@@ -67,7 +67,7 @@ pub trait MigrationProtocol {
         false
     }
 
-    fn should_pause_writes(&self, _: &ShardData, _: &CopyCursor, _: bool) -> bool {
+    fn should_pause_writes(&self, _: &ShardData, _: &CopyCursor, _target_ready: bool) -> bool {
         false
     }
 }
@@ -128,8 +128,8 @@ impl MigrationProtocol for StopCopy {
 struct CatchUp;
 
 impl MigrationProtocol for CatchUp {
-    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
-        awaited && (cursor.round >= MAX_ROUNDS || lag_within(data, cursor, CUTOVER_LAG_BYTES))
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
+        target_ready && (cursor.round >= MAX_ROUNDS || lag_within(data, cursor, CUTOVER_LAG_BYTES))
     }
 
     fn next_batch(
@@ -177,8 +177,8 @@ impl MigrationProtocol for OnDemand {
 struct DualWrite;
 
 impl MigrationProtocol for DualWrite {
-    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
-        CatchUp.can_cut_over(data, cursor, awaited)
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
+        CatchUp.can_cut_over(data, cursor, target_ready)
     }
 
     fn next_batch(
@@ -209,11 +209,11 @@ impl MigrationProtocol for DualWrite {
 struct AtomicSlot;
 
 impl MigrationProtocol for AtomicSlot {
-    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
+    fn can_cut_over(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
         // An empty shard never advances the cursor.
         let is_caught_up =
             |(items, upto): (Vec<Item>, CopyCursor)| items.is_empty() && upto.covers(data);
-        awaited && data.next_batch(cursor, 0).is_some_and(is_caught_up)
+        target_ready && data.next_batch(cursor, 0).is_some_and(is_caught_up)
     }
 
     fn next_batch(
@@ -235,8 +235,8 @@ impl MigrationProtocol for AtomicSlot {
         true
     }
 
-    fn should_pause_writes(&self, data: &ShardData, cursor: &CopyCursor, awaited: bool) -> bool {
-        awaited
+    fn should_pause_writes(&self, data: &ShardData, cursor: &CopyCursor, target_ready: bool) -> bool {
+        target_ready
             && cursor.round > 0
             && cursor.last_key.is_none()
             && lag_within(data, cursor, PAUSE_LAG_BYTES)
@@ -256,26 +256,26 @@ pub enum MigrationStrategy {
 
 /// Each strategy with its scenario keyword and description.
 pub const STRATEGIES: &[(MigrationStrategy, &str, &str)] = &[
-    (MigrationStrategy::StopCopy, "stop-copy", "the old owner stops, then the shard is copied"),
+    (MigrationStrategy::StopCopy, "stop-copy", "the source stops serving, then the shard is copied"),
     (
         MigrationStrategy::CatchUp,
         "catch-up",
-        "the shard is copied while it is served, then what was written since",
+        "the shard is copied while the source serves it, followed by the writes made meanwhile",
     ),
     (
         MigrationStrategy::OnDemand,
         "on-demand",
-        "the new owner serves at once, and fetches each key that is asked for",
+        "the target serves immediately and fetches missing keys on demand",
     ),
     (
         MigrationStrategy::DualWrite,
         "dual-write",
-        "the shard is copied while it is served, and each write goes to both owners",
+        "the shard is copied while the source serves it, and each write goes to both groups",
     ),
     (
         MigrationStrategy::AtomicSlot,
         "atomic-slot",
-        "a snapshot goes first, then every write in order; at the end writes wait until all is there",
+        "a snapshot is followed by an ordered write stream; writes pause while the stream drains",
     ),
 ];
 

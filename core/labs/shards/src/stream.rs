@@ -83,7 +83,7 @@ mod tests {
             upto_version: from - 1,
             ..CopyCursor::default()
         };
-        let (items, upto) = stream.next_batch(&cursor(6), 1).expect("it has them");
+        let (items, upto) = stream.next_batch(&cursor(6), 1).expect("version 6 should be buffered");
         assert_eq!((items.len(), upto.from_version), (1, 7));
         assert_eq!(stream.next_batch(&cursor(6), 1_000).map(|(items, _)| items.len()), Some(3));
         assert_eq!(stream.next_batch(&cursor(4), 1_000), None);

@@ -63,7 +63,8 @@ pub fn heat_map(
     HeatMap::build(session.cluster_view(cluster)?, max_size, zoom)
 }
 
-/// Counts the operations in `area` and lists up to `limit` of them. Scans the trace, so avoid calling this every frame.
+/// Counts the operations in `area` and lists up to `limit` of them. Scans the trace, so avoid
+/// calling this every frame.
 #[must_use]
 pub fn operations(session: &Session, cluster: usize, area: &HeatArea, limit: usize) -> Operations {
     let Some(view) = session.cluster_view(cluster) else { return Operations::default() };

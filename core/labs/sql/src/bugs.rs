@@ -12,8 +12,8 @@ pub enum Bug {
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::PartialAnswers,
-        "partial-answers",
-        "a query is answered without the rows of shards that are silent, and nobody is told",
+        "silent-partial-results",
+        "the gateway omits the rows of unresponsive shards without marking the result as partial",
     ),
-    (Bug::EarlyConfirm, "early-confirm", "a shard confirms a change before that is on its disk"),
+    (Bug::EarlyConfirm, "shard-ack-before-sync", "a shard acknowledges a write before it is durable"),
 ];

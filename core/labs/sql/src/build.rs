@@ -39,7 +39,7 @@ pub(crate) const INFO: LabInfo = LabInfo {
     max_clusters: 8,
     holds_keys: false,
     has_clients: false,
-    traffic_hint: Some("YCSB and TPC-C run on SQL by: cargo lab workload ycsb-a"),
+    traffic_hint: Some("run YCSB or TPC-C on SQL from the command line: `cargo lab workload ycsb-a`"),
     supports_join: false,
     named_nodes: &["gateway"],
     ..LabInfo::DEFAULT
@@ -96,7 +96,7 @@ impl Setup for Spec {
             }
         }
         if spec.hedge.is_some() && spec.replicas == 1 {
-            let message = "A question can only go to another replica if there is one: 2 replicas.";
+            let message = "`hedge` requires more than one replica; add `2 replicas`";
             return reader.fail(String::from(message));
         }
         Ok((spec, common))
@@ -152,6 +152,7 @@ impl Setup for Spec {
         for node in core::iter::once(gateway).chain(shards) {
             // A service time set by the scenario takes precedence.
             if world.load(node).is_none() {
+            // The simulator charges per message entry, which in this lab is a row.
                 let entry = Some(self.time_per_row);
                 world.preset_work(node, NodeCostChange { entry, ..NodeCostChange::default() });
             }

@@ -1,8 +1,9 @@
 //! The client side of SQL sessions, which survives gateway crashes.
 //!
-//! A real driver learns from its broken connection that its transaction is gone. Scripted clients have no connection and do
-//! not wait for answers, so each request says whether it continues a transaction block. The gateway rejects a statement whose
-//! block it does not know instead of running it in autocommit mode.
+//! A real driver learns from its broken connection that its transaction is lost. Scripted clients
+//! have no connection and do not wait for responses, so each request says whether it continues a
+//! transaction block. The gateway rejects a statement whose block it does not know instead of
+//! running it in autocommit mode.
 
 use super::command::SqlCommand;
 use alloc::collections::BTreeMap;

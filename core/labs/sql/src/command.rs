@@ -13,6 +13,8 @@ use shardlab_sql::parse::{RESERVED_KEYWORDS, STATEMENT_KEYWORDS, parse, without_
 use shardlab_sql::plan::Function;
 pub use shardlab_sql::schema_import::{ImportWarning, import_schema, needs_import};
 
+const MAX_COMPLETIONS: usize = 8;
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct SqlCommand {
     pub client: Rc<str>,
@@ -30,8 +32,8 @@ pub fn may_be_schema_dump(text: &str) -> bool {
 /// Returns the number of statements, or an error message with its byte range.
 pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
     match parse(text, Dialect::Postgres) {
-        Ok(all) if all.is_empty() => Err((String::from("There is no statement yet."), [0, 0])),
-        Ok(all) => Ok(all.len()),
+        Ok(statements) if statements.is_empty() => Err((String::from("expected a SQL statement"), [0, 0])),
+        Ok(statements) => Ok(statements.len()),
         Err(error) => {
             let range = error.span.map(|it| [it.start as usize, it.end as usize]);
             Err((error.render(text), range.unwrap_or([text.len(); 2])))
@@ -39,7 +41,7 @@ pub fn validate(text: &str) -> Result<usize, (String, [usize; 2])> {
     }
 }
 
-/// The partial word at the end of `before` and its completions: schema names first, then keywords.
+/// The partial word before the cursor and its completions: schema names first, then keywords.
 #[must_use]
 pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<String>) {
     let rest = before.trim_end_matches(|it: char| it.is_alphanumeric() || it == '_');
@@ -53,7 +55,7 @@ pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<S
         if word.starts_with(&lowercase)
             && word != lowercase
             && !candidates.contains(&word)
-            && candidates.len() < 8
+            && candidates.len() < MAX_COMPLETIONS
         {
             candidates.push(word);
         }
@@ -75,7 +77,7 @@ pub fn completions<'t>(before: &'t str, tables: &[TableView]) -> (&'t str, Vec<S
 }
 
 /// The statement that reshards a table by `column`, or makes it a reference table if there is none.
-/// Reuses the product hash of other tables to stay colocated with them.
+/// Reuses the vendor hash function of other tables to stay colocated with them.
 #[must_use]
 pub fn reshard_statement(all: &[TableView], table: &TableView, column: Option<&String>) -> String {
     let product = table.product.or_else(|| all.iter().find_map(|it| it.product));
@@ -109,14 +111,11 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
         text += token.unquoted();
     }
     if literals.is_empty() {
-        let expected = "SQL in quotation marks, such as: ann: run \"select 1\"";
-        return reader
-            .text(expected)
-            .and_then(|_| reader.fail(format!("Here should be {expected}.")));
+        return reader.expected_next("SQL in double quotes");
     }
     let error = match parse(&text, Dialect::Postgres) {
         Ok(statements) if statements.is_empty() => {
-            return reader.fail(String::from("There is no statement in this text."));
+            return reader.fail(String::from("expected a SQL statement, found an empty string"));
         }
         Ok(_) => return Ok(SqlCommand { client: Rc::default(), text: text.into() }),
         Err(error) => error,
@@ -137,7 +136,7 @@ pub fn parse_command(reader: &mut Reader<'_, '_>) -> ParseResult<SqlCommand> {
             (end - last as u32, end)
         }
     };
-    let hint = error.hint.as_ref().map(|hint| format!(" ({hint})")).unwrap_or_default();
-    reader.error_at(span, format!("SQL: {}{hint}.", error.message), None);
+    let hint = error.hint.as_ref().map(|hint| format!("; {hint}")).unwrap_or_default();
+    reader.error_at(span, format!("{error}{hint}"), None);
     Err(shardlab_base::text::reader::ErrorReported)
 }

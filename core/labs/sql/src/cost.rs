@@ -1,6 +1,6 @@
 //! The cost of a statement, by shard and by plan stage.
 
-use super::statement::RequestSlot;
+use super::statement::{RequestCost, RequestSlot};
 use alloc::vec::Vec;
 use core::hash::{Hash, Hasher};
 use serde::Serialize;
@@ -51,7 +51,7 @@ fn entry_mut(entries: &mut Vec<CostEntry>, index: u32) -> &mut CostEntry {
 }
 
 impl StatementCost {
-    /// Unanswered requests are charged a latency of `waited`.
+    /// Unanswered requests are charged a latency of `round_duration`.
     pub(super) fn add_round(&mut self, slots: &[RequestSlot], waited: Duration) {
         self.rounds += 1;
         for slot in slots {
@@ -59,7 +59,7 @@ impl StatementCost {
             while self.stage_shards.len() <= stage {
                 self.stage_shards.push(Vec::new());
             }
-            let (_, bytes, rows_scanned, latency) = slot.cost(waited);
+            let RequestCost { bytes, rows_scanned, latency, .. } = slot.cost(waited);
             let part = entry_mut(&mut self.stage_shards[stage], slot.shard);
             part.rows += slot.rows_returned();
             part.bytes += bytes;
@@ -76,7 +76,7 @@ impl StatementCost {
                     (true, Some(stage)) => stage,
                     (false, _) => slot.shard,
                 };
-                let (rows, bytes, rows_scanned, latency) = slot.cost(waited);
+                let RequestCost { rows, bytes, rows_scanned, latency } = slot.cost(waited);
                 let round_entry = entry_mut(&mut round_entries, index);
                 round_entry.messages += 1 + u32::from(slot.is_answered());
                 round_entry.rows += rows;
@@ -102,7 +102,7 @@ impl StatementCost {
         self.shards.iter().map(field).sum()
     }
 
-    /// The shard that took longest, if several were asked.
+    /// The shard that took longest, if several were contacted.
     #[must_use]
     pub fn slowest(&self) -> Option<&CostEntry> {
         if self.shards.len() < 2 {

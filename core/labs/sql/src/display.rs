@@ -29,21 +29,21 @@ pub fn abbreviate(text: &str) -> String {
 
 fn shard_request(shard_request: &ShardRequest) -> String {
     match shard_request {
-        ShardRequest::DefineTable(table) => format!("there is a table {}", table.name),
-        ShardRequest::DropTable(table) => format!("forget table {table}"),
+        ShardRequest::DefineTable(table) => format!("define table {}", table.name),
+        ShardRequest::DropTable(table) => format!("drop table {table}"),
         ShardRequest::Run(..) if shard_request.rows() == 0 => {
-            String::from("which rows do you have?")
+            String::from("execute plan fragment")
         }
         ShardRequest::Run(..) => {
-            format!("which rows fit these {}?", pluralize(shard_request.rows(), "row"))
+            format!("execute plan fragment with {} of input", pluralize(shard_request.rows(), "row"))
         }
         ShardRequest::Probe(table, _, keys) => {
-            format!("does {table} have {}?", pluralize(keys.len(), "such key"))
+            format!("probe {table} for {}", pluralize(keys.len(), "key"))
         }
         ShardRequest::Write(table, deleted, inserted) => {
             let (deleted, inserted) =
                 (pluralize(deleted.len(), "row"), pluralize(inserted.len(), "row"));
-            format!("{table}: {deleted} out, {inserted} in")
+            format!("{table}: delete {deleted}, insert {inserted}")
         }
         ShardRequest::InTransaction(txn, request) => {
             format!("transaction {}: {}", txn.transaction, self::shard_request(request))
@@ -51,7 +51,7 @@ fn shard_request(shard_request: &ShardRequest) -> String {
         ShardRequest::Prepare(txn_id, changes) if changes.is_empty() => {
             format!("transaction {txn_id}: roll back")
         }
-        ShardRequest::Prepare(txn_id, _) => format!("transaction {txn_id}: can it be committed?"),
+        ShardRequest::Prepare(txn_id, _) => format!("transaction {txn_id}: prepare"),
         ShardRequest::Commit(txn_id, ..) => format!("transaction {txn_id}: commit"),
     }
 }
@@ -64,21 +64,21 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
             ShardResponse::Done => String::from("done"),
             ShardResponse::Rows(_) | ShardResponse::Groups(_) => {
                 let read = pluralize(response.rows_scanned, "row");
-                format!("{}, from {read} that were read", pluralize(response.answer.rows(), "row"))
+                format!("{} returned, {read} scanned", pluralize(response.answer.rows(), "row"))
             }
-            ShardResponse::Failed(error) => error.message.clone(),
+            ShardResponse::Failed(error) => error.to_string(),
         },
-        Message::Scan(work) => format!("read {}", pluralize(work.rows, "row")),
-        Message::Cancel(_) => String::from("another replica has answered"),
+        Message::Scan(work) => format!("scan {}", pluralize(work.rows, "row")),
+        Message::Cancel(_) => String::from("cancel hedged read"),
     }
 }
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Timeout(_) => "a statement was to be answered by now",
-        Timer::Retransmit(_) => "ask silent shards again",
-        Timer::Hedge(_) => "ask another replica, too",
+        Timer::Timeout(_) => "statement timeout",
+        Timer::Retransmit(_) => "retransmit to unresponsive shards",
+        Timer::Hedge(_) => "send hedged read",
     }
 }
 
@@ -118,21 +118,21 @@ pub fn describe_outcome(outcome: &StatementOutcome) -> String {
         StatementResult::Partial(reply, unresponsive) => {
             let rows = pluralize(reply.rows.len(), "row");
             format!(
-                "{rows}, but {} {} silent: their rows are missing",
+                "partial result of {rows}: {} {} unresponsive",
                 node_names(unresponsive),
                 is_or_are(unresponsive)
             )
         }
-        StatementResult::Error(error) => error.message.clone(),
+        StatementResult::Error(error) => error.to_string(),
         StatementResult::Silent(shards) if shards.is_empty() => {
-            String::from("no answer, as it had to wait for others")
+            String::from("timed out in the queue")
         }
         StatementResult::Silent(shards) => {
-            format!("no answer, as {} {} silent", node_names(shards), is_or_are(shards))
+            format!("timed out: {} {} unresponsive", node_names(shards), is_or_are(shards))
         }
         StatementResult::Pending(shards) => {
             format!(
-                "still open, as {} {} silent: it goes on",
+                "write pending: {} {} unresponsive; retrying",
                 node_names(shards),
                 is_or_are(shards)
             )
@@ -150,15 +150,15 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
         SqlEvent::Started(client, text) | SqlEvent::StartedInTxn(client, text, ..) => {
             EventDescription::new(
                 TimelineLane::Network,
-                "began",
-                format!("begins for {client}: {}", abbreviate(text)),
+                "statement-started",
+                format!("starts a statement for {client}: {}", abbreviate(text)),
             )
         }
         SqlEvent::Completed(outcome) => {
             let kind = match outcome.result {
-                StatementResult::Done(_) | StatementResult::Partial(..) => "answered",
-                StatementResult::Error(_) => "refused",
-                StatementResult::Silent(_) | StatementResult::Pending(_) => "unanswered",
+                StatementResult::Done(_) | StatementResult::Partial(..) => "statement-completed",
+                StatementResult::Error(_) => "statement-failed",
+                StatementResult::Silent(_) | StatementResult::Pending(_) => "statement-timed-out",
             };
             let StatementOutcome { client, text, latency, .. } = &**outcome;
             let text = format!(
@@ -170,28 +170,28 @@ pub fn event(event: &SqlEvent, _: &NodeTable) -> EventDescription {
         }
         SqlEvent::Blocked(client, text, blockers) if blockers.is_empty() => {
             let text = format!("{client} waits for another transaction: {}", abbreviate(text));
-            EventDescription::new(TimelineLane::Operation, "waits", text)
+            EventDescription::new(TimelineLane::Operation, "blocked", text)
         }
         SqlEvent::Blocked(client, text, blockers) => {
             let blockers = join_names(blockers);
             let text =
                 format!("{client} waits for the transaction of {blockers}: {}", abbreviate(text));
-            EventDescription::new(TimelineLane::Operation, "waits", text)
+            EventDescription::new(TimelineLane::Operation, "blocked", text)
         }
         SqlEvent::Aborted { client, .. } => {
             let text =
                 format!("aborts the transaction of {client}: one of its statements never ran");
-            EventDescription::new(TimelineLane::Operation, "gone", text)
+            EventDescription::new(TimelineLane::Operation, "aborted", text)
         }
         SqlEvent::Recovered(clients) if clients.is_empty() => EventDescription::new(
             TimelineLane::Operation,
-            "gone",
-            String::from("all open transactions are gone"),
+            "aborted",
+            String::from("restart aborted all open transactions"),
         ),
         SqlEvent::Recovered(clients) => {
             let text =
-                format!("open transactions are gone, but {} will commit", join_names(clients));
-            EventDescription::new(TimelineLane::Operation, "gone", text)
+                format!("restart aborted open transactions, except the decided commits of {}", join_names(clients));
+            EventDescription::new(TimelineLane::Operation, "aborted", text)
         }
     }
 }
@@ -206,9 +206,9 @@ pub fn trigger(event: &SqlEvent, node: NodeId) -> Option<(&'static str, NodeId)>
         | SqlEvent::Recovered(_)
         | SqlEvent::Aborted { .. } => None,
         SqlEvent::Completed(outcome) => match outcome.result {
-            StatementResult::Done(_) | StatementResult::Partial(..) => Some(("answered", node)),
+            StatementResult::Done(_) | StatementResult::Partial(..) => Some(("statement-completed", node)),
             StatementResult::Error(_) => None,
-            StatementResult::Silent(_) | StatementResult::Pending(_) => Some(("unanswered", node)),
+            StatementResult::Silent(_) | StatementResult::Pending(_) => Some(("statement-timed-out", node)),
         },
     }
 }

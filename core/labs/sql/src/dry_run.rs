@@ -48,8 +48,8 @@ pub fn run_on_copy(
 pub fn summarize(result: &SqlResult<Reply>) -> String {
     match result {
         Err(error) => {
-            let hint = error.hint.as_ref().map(|hint| format!(" ({hint})"));
-            format!("{}{}", error.message, hint.unwrap_or_default())
+            let hint = error.hint.as_ref().map(|hint| format!("; {hint}"));
+            format!("{error}{}", hint.unwrap_or_default())
         }
         Ok(reply) => summarize_reply(reply),
     }
@@ -67,5 +67,5 @@ pub fn first_result_since(view: LabView<'_, Process>, at: Time) -> Option<String
     let outcome = &view.lab_metrics()?.completed.iter().find(|it| it.at >= at)?.outcome;
     let result =
         outcome.result.reply().map_or_else(|| display::describe_outcome(outcome), summarize_reply);
-    Some(format!("“{}” comes to: {result}", display::abbreviate(&outcome.text)))
+    Some(format!("Result of “{}”: {result}", display::abbreviate(&outcome.text)))
 }

@@ -18,7 +18,7 @@ fn describe_tables(shard_store: &ShardStore) -> String {
         .partitions()
         .map(|(name, part)| format!("{name}: {}", pluralize(part.len(), "row")));
     let tables: Vec<String> = tables.collect();
-    if tables.is_empty() { String::from("no table") } else { tables.join(", ") }
+    if tables.is_empty() { String::from("no tables") } else { tables.join(", ") }
 }
 
 /// A node's state as label-value pairs.
@@ -28,13 +28,13 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
         Process::Gateway(gateway) => {
             let (in_flight, waiting) = gateway.statement_counts();
             Vec::from([
-                (String::from("On their way"), pluralize(in_flight, "statement")),
-                (String::from("In line"), pluralize(waiting, "statement")),
+                (String::from("In flight"), pluralize(in_flight, "statement")),
+                (String::from("Queued"), pluralize(waiting, "statement")),
             ])
         }
         Process::Shard(shard) => Vec::from([
-            (String::from("Holds"), describe_tables(shard.store())),
-            (String::from("Reads rows for"), pluralize(shard.pending_reads(), "question")),
+            (String::from("Tables"), describe_tables(shard.store())),
+            (String::from("In progress"), pluralize(shard.pending_reads(), "read")),
         ]),
     }
 }
@@ -43,12 +43,12 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
 #[must_use]
 pub fn describe_disk(config: &Config, durable: &SqlDurableState) -> Option<String> {
     match config {
-        Config::Gateway(_) => Some(String::from("what tables there are")),
+        Config::Gateway(_) => Some(String::from("catalog")),
         Config::Shard { .. } => Some(
             durable
                 .shard
                 .as_ref()
-                .map_or_else(|| String::from("nothing"), |it| describe_tables(&it.store)),
+                .map_or_else(|| String::from("empty"), |it| describe_tables(&it.store)),
         ),
     }
 }
@@ -84,7 +84,7 @@ pub struct TableView {
     pub shard_key_candidates: Vec<String>,
     /// The sharding rule, such as `by hash of customer`.
     pub sharding: String,
-    /// The product whose hash function is emulated, if any.
+    /// The database system whose hash function is emulated, if any.
     pub product: Option<&'static str>,
     /// Row count per node.
     pub rows: Vec<u64>,
@@ -139,7 +139,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
     let table_view = |table: &Rc<Table>| {
         let column = table.format_column_names(&table.sharding.columns);
         let sharding = match &table.sharding.rule {
-            ShardingRule::Reference => String::from("whole on every shard"),
+            ShardingRule::Reference => String::from("replicated to every shard"),
             ShardingRule::Vendor(product, _) => {
                 format!("by hash of {column}, using {}", product.keyword())
             }
@@ -157,7 +157,7 @@ pub fn cluster_view(view: LabView<'_, Process>) -> Option<SqlClusterView> {
             None
         };
         let first_replicas = rows.iter().take(rows.len() / replicas.max(1) as usize);
-        let is_reference = table.sharding.rule.keyword() == "REFERENCE";
+        let is_reference = table.sharding.rule == ShardingRule::Reference;
         let total_rows = if is_reference {
             first_replicas.max().copied().unwrap_or(0)
         } else {

@@ -15,18 +15,22 @@ use alloc::vec::Vec;
 use shardlab_base::machine::Context;
 use shardlab_base::{Duration, NodeId};
 use shardlab_runtime::metric::Histogram;
-use shardlab_sql::gateway::{Gateway as Engine, JobStep as Next, StatementJob};
+use shardlab_sql::gateway::{Gateway as Engine, JobStep, StatementJob};
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Statement, TransactionControl};
-use shardlab_sql::shard::ShardResponse;
-use shardlab_sql::{Dialect, Settings, SqlError};
+use shardlab_sql::shard::{ShardResponse, TxnId};
+use shardlab_sql::{Dialect, Settings, SqlError, SqlState};
 
 const MAX_CONCURRENT_STATEMENTS: usize = 64;
 const MAX_QUEUE_LEN: usize = 10_000;
 /// Samples required before hedging on a latency percentile.
 const MIN_LATENCY_SAMPLES: u64 = 50;
-/// Transaction IDs reserved per microsecond of the monotonic clock, which keeps running across restarts.
+/// Transaction IDs reserved per microsecond of the monotonic clock, which keeps running across
+/// restarts.
 const TRANSACTION_IDS_PER_MICROSECOND: u64 = 1 << 14;
+const RETRANSMITS_PER_TIMEOUT: u64 = 4;
+const SNAPSHOT_HEADER_BYTES: u64 = 64;
+const CATALOG_ENTRY_BYTES: u64 = 256;
 
 /// The gateway's durable state.
 #[derive(Clone, Debug)]
@@ -46,7 +50,7 @@ impl GatewaySnapshot {
     pub fn bytes(&self) -> u64 {
         let slots = self.in_flight.iter().flat_map(|running| &running.slots);
         let tables = self.engine.catalog().relation_names().count() as u64;
-        64 + 256 * tables + slots.map(|slot| slot.payload.bytes()).sum::<u64>()
+        SNAPSHOT_HEADER_BYTES + CATALOG_ENTRY_BYTES * tables + slots.map(|slot| slot.payload.bytes()).sum::<u64>()
     }
 }
 
@@ -104,8 +108,9 @@ impl Gateway {
         };
         gateway.engine.reset_options();
         let in_flight = snapshot.map_or(&[][..], |snapshot| &snapshot.in_flight);
-        // Shards may hold writes under transaction IDs that never reached this disk. Reusing one would commit those writes.
-        gateway.engine.transactions.crash(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND);
+        // Shards may hold writes under transaction IDs that never reached this disk. Reusing one
+        // would commit those writes.
+        gateway.engine.transactions.crash(TxnId(ctx.now.0 * TRANSACTION_IDS_PER_MICROSECOND));
         if gateway.has_seen_transaction {
             let committed =
                 in_flight.iter().filter(|running| running.queued.implicit_txn.is_some());
@@ -353,7 +358,7 @@ impl Gateway {
 
     /// Rejects a statement of a lost transaction, and skips the rest of its request.
     fn reject(&mut self, queued: &QueuedStatement, ctx: Ctx<'_, '_>) {
-        let error = SqlError::new(TRANSACTION_LOST)
+        let error = SqlError::new(SqlState::ConnectionFailure, TRANSACTION_LOST)
             .hint("the gateway restarted or BEGIN never ran; roll back and retry");
         ctx.cancel_timer(Timer::Timeout(queued.id));
         self.queue.retain(|other| other.batch != queued.batch);
@@ -441,8 +446,8 @@ impl Gateway {
     ) {
         let result = loop {
             match running.job.step(&mut self.engine, responses) {
-                Ok(Next::Send(requests)) if requests.is_empty() => responses = Vec::new(),
-                Ok(Next::Send(requests)) => {
+                Ok(JobStep::Send(requests)) if requests.is_empty() => responses = Vec::new(),
+                Ok(JobStep::Send(requests)) => {
                     if core::mem::take(&mut running.is_blocked) {
                         ctx.set_timer(Timer::Timeout(running.queued.id), self.config.timeout);
                     }
@@ -469,7 +474,7 @@ impl Gateway {
                     }
                     return self.in_flight.push(running);
                 }
-                Ok(Next::Wait) => {
+                Ok(JobStep::Wait) => {
                     running.last_attempt_seq = self.event_seq;
                     if !running.is_blocked {
                         running.is_blocked = true;
@@ -481,10 +486,10 @@ impl Gateway {
                     }
                     return self.in_flight.push(running);
                 }
-                Ok(Next::Done(reply)) if running.skipped_nodes.is_empty() => {
+                Ok(JobStep::Done(reply)) if running.skipped_nodes.is_empty() => {
                     break StatementResult::Done(reply);
                 }
-                Ok(Next::Done(reply)) => {
+                Ok(JobStep::Done(reply)) => {
                     break StatementResult::Partial(reply, running.skipped_nodes.clone());
                 }
                 Err(error) => break StatementResult::Error(error),
@@ -522,7 +527,7 @@ impl Gateway {
                 ctx.send(*node, Message::Request(Rc::new(request)));
             }
         }
-        ctx.set_timer(Timer::Retransmit(running.queued.id), Duration(self.config.timeout.0 / 4));
+        ctx.set_timer(Timer::Retransmit(running.queued.id), Duration(self.config.timeout.0 / RETRANSMITS_PER_TIMEOUT));
     }
 
     fn finish(
@@ -615,7 +620,8 @@ impl Gateway {
                 let index = self.in_flight.iter().position(|running| running.queued.id == id);
                 if let Some(index) = index {
                     if self.in_flight[index].is_irrevocable {
-                        // A timer from the previous round must not announce a decision that is not durable yet.
+                        // A timer from the previous round must not announce a decision that is
+                        // not durable yet.
                         ctx.fence();
                     }
                     self.in_flight[index].rotate_replicas();

@@ -7,7 +7,6 @@
 //! Transactional statements are replayed when the gateway starts them, and commits when it reports
 //! them. The results agree because the gateway locks rows in statement start order.
 
-use super::client::TRANSACTION_LOST;
 use super::machine::Config;
 use super::message::{SqlEvent, StatementOutcome, StatementResult};
 use super::metrics::SqlMetrics;
@@ -24,9 +23,8 @@ use shardlab_runtime::lab::Invariant;
 use shardlab_runtime::lab::Monitor;
 use shardlab_runtime::lab::{CheckInput, ClusterView, EventMeta, MonitorResult, Observation};
 use shardlab_runtime::metric::CommonMetrics;
-use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
 use shardlab_sql::value::Row;
-use shardlab_sql::{Cluster, Reply, Settings, SqlError, Value};
+use shardlab_sql::{Cluster, Reply, Settings, SqlError, SqlState, Value};
 
 #[derive(Clone, Debug)]
 pub struct ResultChecker {
@@ -72,27 +70,27 @@ impl Default for ResultChecker {
 }
 
 /// Compares floats with a tolerance, because shards sum in a different order.
-fn values_match(left: &Value, other: &Value) -> bool {
-    match (left, other) {
-        (Value::Real(left), Value::Real(other)) => {
-            let size = left.abs().max(other.abs());
-            left == other || (left - other).abs() <= size * 1e-9 || left.is_nan() && other.is_nan()
+fn values_match(left: &Value, right: &Value) -> bool {
+    match (left, right) {
+        (Value::Real(left), Value::Real(right)) => {
+            let size = left.abs().max(right.abs());
+            left == right || (left - right).abs() <= size * 1e-9 || left.is_nan() && right.is_nan()
         }
-        _ => left == other,
+        _ => left == right,
     }
 }
 
-fn rows_match(left: &Reply, other: &Reply) -> bool {
+fn rows_match(left: &Reply, right: &Reply) -> bool {
     let sorted_rows = |reply: &Reply| {
         let mut rows: Vec<Row> = reply.rows.clone();
         rows.sort();
         rows
     };
-    let (left, other) = (sorted_rows(left), sorted_rows(other));
-    let same = |(left, other): (&Row, &Row)| {
-        left.iter().zip(&**other).all(|(left, other)| values_match(left, other))
+    let (left, right) = (sorted_rows(left), sorted_rows(right));
+    let same = |(left, right): (&Row, &Row)| {
+        left.iter().zip(&**right).all(|(left, right)| values_match(left, right))
     };
-    left.len() == other.len() && left.iter().zip(&other).all(same)
+    left.len() == right.len() && left.iter().zip(&right).all(same)
 }
 
 /// Whether the result may depend on how ties are ordered.
@@ -120,10 +118,10 @@ impl ResultChecker {
         let StatementOutcome { text, result, .. } = outcome;
         let expected = match result {
             StatementResult::Silent(_) | StatementResult::Pending(_) => return None,
-            // The statement never ran.
-            StatementResult::Error(error) if error.message == TRANSACTION_LOST => return None,
-            // A single node never scatters.
-            StatementResult::Error(error) if error.message == SCATTER_DISABLED_MESSAGE => {
+            // The statement never ran, because its transaction was lost.
+            StatementResult::Error(error) if error.state == SqlState::ConnectionFailure => return None,
+            // Rejected by `SET scatter = off`, which never applies to a single node.
+            StatementResult::Error(error) if error.state == SqlState::ProhibitedSqlStatementAttempted => {
                 return None;
             }
             // Resource limits apply per node, so the reference hits them at different points.
@@ -146,7 +144,7 @@ impl ResultChecker {
         result: &StatementResult,
         expected: ExpectedResult,
     ) -> Option<String> {
-        if text.get(..7).is_some_and(|word| word.eq_ignore_ascii_case("explain")) {
+        if text.get(.."explain".len()).is_some_and(|word| word.eq_ignore_ascii_case("explain")) {
             return None;
         }
         // Work that fits on the shards may exceed one node's limits. If it was a write, the
@@ -176,12 +174,12 @@ impl ResultChecker {
                         let shown = |row: &Row| row[0].to_text(shardlab_sql::Dialect::Postgres);
                         format!("{} instead of {}", shown(result), shown(expected_value))
                     }
-                    _ => String::from("other rows"),
+                    _ => String::from("rows differ from the reference"),
                 })
             }
-            (StatementResult::Error(error), Ok(_)) => Some(format!("refused: {}", error.message)),
+            (StatementResult::Error(error), Ok(_)) => Some(format!("unexpected error: {error}")),
             (StatementResult::Done(_), Err(error)) => {
-                Some(format!("an answer, not: {}", error.message))
+                Some(format!("succeeded, but the reference failed: {error}"))
             }
             _ => None,
         }
@@ -274,7 +272,7 @@ impl Invariant<Process> for SqlInvariant {
     }
 
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
-        (observed.monitor.checked == 0).then_some("no statement was answered")
+        (observed.monitor.checked == 0).then_some("no result was checked")
     }
 
     fn describe(self, clusters: &[Observed<'_>], _: &NodeTable) -> String {
@@ -283,7 +281,7 @@ impl Invariant<Process> for SqlInvariant {
             None => {
                 let right = pluralize(
                     clusters.iter().map(|observed| observed.monitor.checked).sum::<u64>(),
-                    "answer",
+                    "result",
                 );
                 let suffix = |count: fn(&ResultChecker) -> u64, label: &str| match clusters
                     .iter()
@@ -293,13 +291,13 @@ impl Invariant<Process> for SqlInvariant {
                     0 => String::new(),
                     total => format!(", {total} {label}"),
                 };
-                let partial = suffix(|checker| checker.partial, "said to lack rows");
+                let partial = suffix(|checker| checker.partial, "marked as partial");
                 let over_limit =
-                    suffix(|checker| checker.over_limit, "too much for one machine to judge");
-                format!("{right} right{partial}{over_limit}")
+                    suffix(|checker| checker.over_limit, "unchecked (reference exceeded a resource limit)");
+                format!("{right} correct{partial}{over_limit}")
             }
             Some((_, first_mismatch)) => {
-                format!("{}, the first: {first_mismatch}", pluralize(mismatches, "wrong answer"))
+                format!("{}; first: {first_mismatch}", pluralize(mismatches, "incorrect result"))
             }
         }
     }
@@ -315,14 +313,14 @@ impl Invariant<Process> for SqlInvariant {
 
 #[cfg(test)]
 mod tests {
-    use super::{Reply, ResultChecker, SqlError, StatementResult, is_nondeterministic};
+    use super::{Reply, ResultChecker, SqlError, SqlState, StatementResult, is_nondeterministic};
 
     #[test]
     fn reference_limit_errors_are_not_mismatches() {
         let result = |done: &str| {
             StatementResult::Done(Reply { command_tag: done.into(), ..Reply::default() })
         };
-        let (stop, other) = (SqlError::new("stopped: too many"), SqlError::new("no such table"));
+        let (stop, other) = (SqlError::new(SqlState::OutOfMemory, "out of memory"), SqlError::new(SqlState::UndefinedTable, "no such table"));
         let mut checker = ResultChecker::default();
         assert_eq!(checker.compare("select", &result("SELECT 0"), Err(stop.clone())), None);
         assert!(checker.compare("select", &result("SELECT 0"), Err(other.clone())).is_some());

@@ -4,47 +4,48 @@ use shardlab_base::text::KeywordDoc;
 
 /// Keywords that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("sql", "tables that are spread over shards, with a gateway that answers SQL")];
+    &[("sql", "a sharded SQL database with one gateway")];
 
 pub const EXAMPLES: &[KeywordDoc] = &[("sql", "sql      a: 4 shards, row 1us")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("shards", "over how many nodes tables are spread: 4 shards"),
+    ("shards", "number of shards: 4 shards"),
     (
         "replicas",
-        "on how many nodes each shard is: 2 replicas. All take each change, one answers a question",
+        "replicas per shard; writes go to all, reads to one: 2 replicas",
     ),
     (
         "hedge",
-        "when a question goes to another replica, too: hedge 10ms, or hedge p95 of what was measured",
+        "delay or latency percentile after which a read is also sent to another replica: hedge \
+         10ms, hedge p95",
     ),
-    ("partial", "a query is answered without the shards that are silent, and says so"),
-    ("row", "how long a node works on each row that it reads: row 1us"),
-    ("timeout", "how long the gateway waits for its shards: timeout 1s"),
+    ("partial", "return results without the rows of unresponsive shards, marked as partial"),
+    ("row", "processing time per row: row 1us"),
+    ("timeout", "statement timeout: timeout 1s"),
 ];
 
 pub const COMMANDS: &[KeywordDoc] =
-    &[("run", "somebody runs SQL at the gateway: ann: run \"select count(*) from orders\"")];
+    &[("run", "a client sends SQL to the gateway: ann: run \"select count(*) from orders\"")];
 
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("answered", "a statement of SQL has its answer"),
-    ("unanswered", "a shard was silent, so a statement of SQL has no answer"),
+    ("statement-completed", "a SQL statement returns a result"),
+    ("statement-timed-out", "a SQL statement times out"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("shards-touched", "shards that the last statement asked, of all or of one person"),
-    ("rows-moved", "rows that travelled for the last statement, of all or of one person"),
-    ("bytes-moved", "bytes that travelled for the last statement, of all or of one person"),
-    ("rows-read", "rows that shards went through for the last statement, of all or of one person"),
-    ("query-time", "how long the last statement took, of all or of one person"),
-    ("answer", "the first value of the last answer, if it is a number: answer(ann)"),
-    ("questions", "questions of queries to shards, of all or of one person"),
-    ("scatters", "statements that read from all shards, of all or of one person"),
-    ("hedges", "questions that went to another replica, too, of all or of one person"),
-    ("hedges-won", "questions that the other replica answered first, of all or of one person"),
-    ("incomplete", "answers without the rows of silent shards, of all or of one person"),
-    ("unanswered", "statements without an answer, as a shard was silent, of all or of one person"),
+    ("shards-touched", "shards contacted by the last statement, overall or per client"),
+    ("rows-moved", "rows transferred by the last statement, overall or per client"),
+    ("bytes-moved", "bytes transferred by the last statement, overall or per client"),
+    ("rows-read", "rows scanned by the last statement, overall or per client"),
+    ("query-time", "latency of the last statement, overall or per client"),
+    ("result", "first value of the last result, if numeric: result(ann)"),
+    ("shard-reads", "read requests sent to shards, overall or per client"),
+    ("scatters", "statements that read from all shards, overall or per client"),
+    ("hedges", "reads also sent to a second replica, overall or per client"),
+    ("hedges-won", "hedged reads where the second replica responded first, overall or per client"),
+    ("incomplete", "partial results that omit unresponsive shards, overall or per client"),
+    ("statement-timeouts", "statements that timed out, overall or per client"),
 ];
 
 pub const DURATION_METRICS: &[&str] = &["query-time"];
@@ -52,9 +53,9 @@ pub const DURATION_METRICS: &[&str] = &["query-time"];
 /// Generic client metrics that this lab also reports.
 pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "failed"];
 
-pub const RIGHT_ANSWERS: &str = "right-answers";
+pub const RIGHT_ANSWERS: &str = "correct-results";
 
 pub const INVARIANTS: &[KeywordDoc] =
-    &[(RIGHT_ANSWERS, "every answer is what one machine with all rows would have given")];
+    &[(RIGHT_ANSWERS, "every result matches that of a single-node reference database")];
 
-pub const SUGGESTED_EXPECTATION: &str = "expect right-answers";
+pub const SUGGESTED_EXPECTATION: &str = "expect correct-results";

@@ -13,6 +13,9 @@ use shardlab_base::{BudgetRef, Duration, NodeId, Rng};
 use shardlab_runtime::client::{NodeEvent, Reply};
 use shardlab_sql::shard::{ShardRequest, ShardTxn};
 
+/// Simulated wire size of `Message::Cancel`.
+const CANCEL_BYTES: u64 = 16;
+
 #[derive(Clone, Debug)]
 pub enum Process {
     Gateway(Box<Gateway>),
@@ -57,7 +60,7 @@ pub struct SqlDurableState {
 #[derive(Clone, Debug)]
 pub enum SqlWalRecord {
     Snapshot(Box<GatewaySnapshot>),
-    /// A non-transactional write: sequence number, request and the budget for applying it.
+    /// A non-transactional write.
     Write(u64, Rc<ShardRequest>, BudgetRef),
     /// The write set of a prepared transaction.
     Prepare(Box<ShardTxn>),
@@ -73,7 +76,7 @@ impl GatewayConfig {
 
 /// Runs a gateway step and saves only its last snapshot, at the position of its first save.
 ///
-/// A second save would be issued only after the first had landed. By then a later step may have
+/// A second save would be issued only after the first was durable. By then a later step may have
 /// saved a commit decision, which the stale snapshot would overwrite.
 fn with_single_save(ctx: &mut Context<'_, Process>, step: impl FnOnce(&mut Context<'_, Process>)) {
     let mut effects = Vec::new();
@@ -136,23 +139,23 @@ impl Machine for Process {
 
     fn step(&mut self, input: Input<Self>, ctx: &mut Context<'_, Self>) {
         match (self, input) {
-            (Self::Gateway(it), Input::Request { request: Request::Run(command, status), .. }) => {
-                with_single_save(ctx, |ctx| it.on_request(&command, status, ctx));
+            (Self::Gateway(gateway), Input::Request { request: Request::Run(command, status), .. }) => {
+                with_single_save(ctx, |ctx| gateway.on_request(&command, status, ctx));
             }
-            (Self::Gateway(it), Input::Message { from, message: Message::Response(response) }) => {
-                with_single_save(ctx, |ctx| it.on_response(from, &response, ctx));
+            (Self::Gateway(gateway), Input::Message { from, message: Message::Response(response) }) => {
+                with_single_save(ctx, |ctx| gateway.on_response(from, &response, ctx));
             }
-            (Self::Gateway(it), Input::Timer(timer)) => {
-                with_single_save(ctx, |ctx| it.on_timer(timer, ctx));
+            (Self::Gateway(gateway), Input::Timer(timer)) => {
+                with_single_save(ctx, |ctx| gateway.on_timer(timer, ctx));
             }
-            (Self::Shard(it), Input::Message { from, message: Message::Request(request) }) => {
-                it.on_request(from, &request, ctx);
+            (Self::Shard(shard), Input::Message { from, message: Message::Request(request) }) => {
+                shard.on_request(from, &request, ctx);
             }
-            (Self::Shard(it), Input::Message { message: Message::Scan(work), .. }) => {
-                it.on_batch_scanned(work.request_id, ctx);
+            (Self::Shard(shard), Input::Message { message: Message::Scan(work), .. }) => {
+                shard.on_batch_scanned(work.request_id, ctx);
             }
-            (Self::Shard(it), Input::Message { message: Message::Cancel(request_id), .. }) => {
-                it.cancel(request_id);
+            (Self::Shard(shard), Input::Message { message: Message::Cancel(request_id), .. }) => {
+                shard.cancel(request_id);
             }
             (_, Input::WriteFailed(_)) => ctx.halt(),
             (Self::Gateway(_), Input::Message { .. })
@@ -184,7 +187,7 @@ impl Machine for Process {
             Message::Response(response) => response.answer.bytes(),
             // A self-message that never crosses the network.
             Message::Scan(_) => 0,
-            Message::Cancel(_) => 16,
+            Message::Cancel(_) => CANCEL_BYTES,
         }
     }
 

@@ -79,11 +79,11 @@ impl Message {
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self {
-            Self::Request(request) if request.write_seq.is_some() => "change",
-            Self::Request(_) => "question",
-            Self::Response(_) => "answer",
-            Self::Scan(_) => "work",
-            Self::Cancel(_) => "stop",
+            Self::Request(request) if request.write_seq.is_some() => "write",
+            Self::Request(_) => "read",
+            Self::Response(_) => "response",
+            Self::Scan(_) => "scan",
+            Self::Cancel(_) => "cancel",
         }
     }
 
@@ -129,14 +129,14 @@ tagged!(Timer { 0 Timeout(a), 1 Retransmit(a), 2 Hedge(a) });
 
 #[derive(Clone, Debug)]
 pub enum SqlEvent {
-    /// A non-transactional statement started: client and SQL text.
+    /// A non-transactional statement started.
     Started(Rc<str>, Rc<str>),
     /// A statement finished or timed out.
     Completed(Rc<StatementOutcome>),
-    /// Client, SQL text, whether the transaction is implicit, and the gateway's event sequence
-    /// number.
+    /// A statement started in a transaction, which is implicit if it spans only that statement.
+    /// `seq` is the gateway's event sequence number.
     StartedInTxn(Rc<str>, Rc<str>, bool, u64),
-    /// A statement waits for a lock: client, SQL text and blocking clients.
+    /// A statement waits for a lock held by the `blockers` clients.
     Blocked(Rc<str>, Rc<str>, Rc<[Rc<str>]>),
     /// The gateway restarted. The listed clients' transactions will commit; other open ones are
     /// lost.
@@ -184,7 +184,7 @@ impl Hash for StatementOutcome {
         }
         match &self.result {
             StatementResult::Done(reply) => (0_u8, &reply.command_tag, &reply.rows).hash(state),
-            StatementResult::Error(error) => (1_u8, &error.message).hash(state),
+            StatementResult::Error(error) => (1_u8, error.state.code()).hash(state),
             StatementResult::Silent(shards) => (2_u8, shards).hash(state),
             StatementResult::Pending(shards) => (3_u8, shards).hash(state),
             StatementResult::Partial(reply, shards) => (4_u8, &reply.rows, shards).hash(state),

@@ -36,8 +36,10 @@ struct StatementStats {
     partial: u64,
     /// Successful statements that read from all shards.
     scatters: u64,
-    /// Shard reads: total, hedged, and won by the hedge.
-    reads: (u64, u64, u64),
+    shard_reads: u64,
+    hedges: u64,
+    /// Hedged reads where the second replica responded first.
+    hedges_won: u64,
 }
 
 impl StatementStats {
@@ -49,10 +51,9 @@ impl StatementStats {
         }
         self.partial += u64::from(matches!(outcome.result, StatementResult::Partial(..)));
         self.scatters += u64::from(outcome.result.reply().is_some_and(|it| it.traffic.scatters));
-        let (reads, hedges, won) = &mut self.reads;
-        *reads += u64::from(outcome.hedged.reads);
-        *hedges += outcome.hedged.shards.len() as u64;
-        *won += outcome.hedged.shards.iter().filter(|(_, won)| *won).count() as u64;
+        self.shard_reads += u64::from(outcome.hedged.reads);
+        self.hedges += outcome.hedged.shards.len() as u64;
+        self.hedges_won += outcome.hedged.shards.iter().filter(|(_, won)| *won).count() as u64;
         self.last = Some(completed.clone());
     }
 
@@ -60,14 +61,15 @@ impl StatementStats {
         let time =
             |span: Duration| (self.query_latencies.total() > 0).then(|| Number::time(span.0));
         match keyword {
-            "unanswered" | "failed" => Some(Number::count(self.unanswered)),
+            "statement-timeouts" | "failed" => Some(Number::count(self.unanswered)),
             "incomplete" => Some(Number::count(self.partial)),
             "scatters" => Some(Number::count(self.scatters)),
-            "questions" => Some(Number::count(self.reads.0)),
-            "hedges" => Some(Number::count(self.reads.1)),
-            "hedges-won" => Some(Number::count(self.reads.2)),
+            "shard-reads" => Some(Number::count(self.shard_reads)),
+            "hedges" => Some(Number::count(self.hedges)),
+            "hedges-won" => Some(Number::count(self.hedges_won)),
             "throughput" => {
                 let done = u128::from(self.query_latencies.total());
+                // Converts queries per microsecond to millionths of a query per second.
                 Some(Number::rate(done * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }
             "latency" => time(self.query_latencies.mean()),
@@ -86,7 +88,7 @@ fn statement_metric(keyword: &str, outcome: &StatementOutcome) -> Option<Number>
         "bytes-moved" => Number::bytes(cost.sum(|entry| entry.bytes)),
         "rows-read" => Number::count(cost.sum(|entry| entry.rows_scanned)),
         "query-time" => Number::time(outcome.latency.0),
-        "answer" => {
+        "result" => {
             let millionths = match outcome.result.reply()?.rows.first()?.first()? {
                 Value::Integer(number) => number.saturating_mul(1_000_000),
                 Value::Real(number) => (number * 1e6) as i64,
@@ -180,7 +182,7 @@ impl MetricsCollector for SqlMetrics {
 
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
-            "unanswered" => self.first_timeout_seq,
+            "statement-timeouts" => self.first_timeout_seq,
             _ if super::keywords::METRICS.iter().any(|(it, _)| *it == keyword) => {
                 self.completed.last().map(|completed| completed.seq)
             }

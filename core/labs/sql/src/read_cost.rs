@@ -1,4 +1,5 @@
-//! Attributes no message to key-value reads: SQL statements have their own cost accounting.
+//! Opts out of the runtime's read cost breakdown, which attributes messages to key-value reads.
+//! SQL statements are accounted for in `cost.rs` instead.
 
 use super::{Message, Process, SqlEvent};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

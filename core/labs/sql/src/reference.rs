@@ -4,11 +4,9 @@ use super::invariants::ResultChecker;
 use super::message::{StatementOutcome, StatementResult};
 use alloc::rc::Rc;
 use alloc::string::String;
-use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
 use shardlab_sql::parse::parse;
 use shardlab_sql::parse::statement::{Statement, TransactionControl, TransactionModes};
-use shardlab_sql::shard::INTENTS_LOST_MESSAGE;
-use shardlab_sql::{Dialect, Progress};
+use shardlab_sql::{Dialect, Progress, SqlState};
 
 /// Whether a statement commits or prepares a transaction, or ends a prepared one.
 fn is_commit_point(statement: &Statement) -> bool {
@@ -77,8 +75,9 @@ impl ResultChecker {
             StatementResult::Pending(_) | StatementResult::Partial(..) => return None,
             StatementResult::Silent(_) => true,
             StatementResult::Error(error) => {
-                error.message == INTENTS_LOST_MESSAGE
-                    || error.message == SCATTER_DISABLED_MESSAGE
+                // The reference cannot reproduce writes lost in a shard restart, a rejected
+                // scatter or a per-node resource limit.
+                matches!(error.state, SqlState::TransactionRollback | SqlState::ProhibitedSqlStatementAttempted)
                     || error.is_interrupted()
             }
             StatementResult::Done(_) => false,
@@ -92,7 +91,7 @@ impl ResultChecker {
         }
         let mismatch = match self.expected_results.remove(&session) {
             Some(answer) => self.compare(text, result, answer),
-            None => Some(String::from("an answer, though another transaction was in its way")),
+            None => Some(String::from("completed, but the reference is blocked on another transaction")),
         };
         if *implicit_txn == Some(true) {
             self.execute(session, &commit);

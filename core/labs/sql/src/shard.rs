@@ -40,8 +40,15 @@ pub struct Shard {
     /// Planted bug: acknowledge writes before they are durable.
     early_ack: bool,
     cancellable: bool,
-    /// Reads in progress: requester, precomputed response and rows left to scan.
-    reads: Vec<(NodeId, Rc<ResponseEnvelope>, u64)>,
+    reads: Vec<PendingRead>,
+}
+
+/// A read whose response is computed, but withheld until the simulated scan ends.
+#[derive(Clone, Debug)]
+struct PendingRead {
+    requester: NodeId,
+    response: Rc<ResponseEnvelope>,
+    remaining_rows: u64,
 }
 
 /// Rows scanned between checks for cancellation.
@@ -150,39 +157,39 @@ impl Shard {
     /// Computes the response immediately, but delays it by the simulated scan time.
     fn read(&mut self, from: NodeId, request: &RequestEnvelope, ctx: Ctx<'_, '_>) {
         let request_id = request.request_id;
-        if self.reads.iter().any(|(_, response, _)| response.request_id == request_id) {
+        if self.reads.iter().any(|read| read.response.request_id == request_id) {
             // Retransmission of a read that is still in progress.
             return;
         }
         let (answer, rows_scanned) = self.state.store.handle_metered(&request.payload);
-        self.reads.push((
-            from,
-            Rc::new(ResponseEnvelope { request_id, answer: Rc::new(answer), rows_scanned }),
-            rows_scanned,
-        ));
+        self.reads.push(PendingRead {
+            requester: from,
+            response: Rc::new(ResponseEnvelope { request_id, answer: Rc::new(answer), rows_scanned }),
+            remaining_rows: rows_scanned,
+        });
         self.scan_next_batch(self.reads.len() - 1, ctx);
     }
 
     fn scan_next_batch(&mut self, index: usize, ctx: Ctx<'_, '_>) {
-        let (_, response, remaining) = &mut self.reads[index];
-        let rows = if self.cancellable { SCAN_BATCH_ROWS.min(*remaining) } else { *remaining };
-        *remaining -= rows;
+        let PendingRead { response, remaining_rows, .. } = &mut self.reads[index];
+        let rows = if self.cancellable { SCAN_BATCH_ROWS.min(*remaining_rows) } else { *remaining_rows };
+        *remaining_rows -= rows;
         ctx.send(ctx.id, Message::Scan(ScanBatch { request_id: response.request_id, rows }));
     }
 
     pub(super) fn cancel(&mut self, request_id: ShardRequestId) {
-        self.reads.retain(|(_, response, _)| response.request_id != request_id);
+        self.reads.retain(|read| read.response.request_id != request_id);
     }
 
     pub(super) fn on_batch_scanned(&mut self, request_id: ShardRequestId, ctx: Ctx<'_, '_>) {
         if let Some(index) =
-            self.reads.iter().position(|(_, response, _)| response.request_id == request_id)
+            self.reads.iter().position(|read| read.response.request_id == request_id)
         {
-            if self.reads[index].2 > 0 {
+            if self.reads[index].remaining_rows > 0 {
                 return self.scan_next_batch(index, ctx);
             }
-            let (to, response, _) = self.reads.remove(index);
-            ctx.send(to, Message::Response(response));
+            let PendingRead { requester, response, .. } = self.reads.remove(index);
+            ctx.send(requester, Message::Response(response));
         }
     }
 }

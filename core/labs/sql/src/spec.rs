@@ -1,7 +1,6 @@
 //! Cluster options: `4 shards, 2 replicas, hedge 10ms, row 1us, timeout 500ms`.
 
 use alloc::format;
-use alloc::string::String;
 use shardlab_base::Duration;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_runtime::lab::CommonConfig;
@@ -44,9 +43,9 @@ impl Spec {
         match reader.peek_text() {
             "row" => {
                 reader.next_token();
-                self.time_per_row = reader.duration("how long a node works on each row")?;
+                self.time_per_row = reader.duration("a processing time per row")?;
                 if self.time_per_row > Duration::seconds(1) {
-                    return reader.fail(String::from("A node works on a row for at most 1s."));
+                    return reader.expected("a processing time of at most 1s per row");
                 }
             }
             "hedge" => {
@@ -59,28 +58,26 @@ impl Spec {
             }
             "timeout" => {
                 reader.next_token();
-                let timeout = reader.duration("how long the gateway waits for its shards")?;
+                let timeout = reader.duration("a statement timeout")?;
                 if timeout < Duration::millis(1) {
-                    return reader.fail(String::from("The gateway waits for at least 1ms."));
+                    return reader.expected("a timeout of at least 1ms");
                 }
                 common.timeout = (timeout, timeout);
             }
             _ => {
-                let count = reader.count("how many shards there are", 1, MAX_SHARDS)? as u32;
+                let count = reader.count("a shard or replica count", 1, MAX_SHARDS)? as u32;
                 if reader.accept("replicas") || reader.accept("replica") {
                     self.replicas = count;
                 } else if reader.accept("shards") || reader.accept("shard") {
                     common.nodes = count;
                 } else {
-                    reader.next_token();
-                    let message = "Here should be: shards or replicas, as in 4 shards, 2 replicas.";
-                    return reader.fail(String::from(message));
+                    return reader.expected_next("`shards` or `replicas`");
                 }
                 if u64::from(self.replicas) > MAX_REPLICAS {
-                    return reader.fail(format!("A shard has at most {MAX_REPLICAS} replicas."));
+                    return reader.fail(format!("a shard can have at most {MAX_REPLICAS} replicas"));
                 }
                 if self.replicas * common.nodes > MAX_NODES {
-                    return reader.fail(format!("There are at most {MAX_NODES} nodes."));
+                    return reader.fail(format!("a cluster can have at most {MAX_NODES} nodes"));
                 }
             }
         }
@@ -95,7 +92,7 @@ impl Spec {
             }
         }
         reader
-            .duration("how long a question waits before it goes to another replica, or p95")
+            .duration("a latency percentile (`p95`) or a hedge delay")
             .map(HedgePolicy::After)
     }
 }

@@ -25,9 +25,10 @@ pub(super) struct QueuedStatement {
     /// Set on start: `None` outside a transaction, `Some(true)` in a single-statement one,
     /// `Some(false)` in a block.
     pub implicit_txn: Option<bool>,
-    /// The client sent the statement inside a transaction block, so it must never run in autocommit mode.
+    /// Sent inside a transaction block, so the statement must never run in autocommit mode.
     pub in_block: bool,
-    /// The statement will not run. It stays queued to fail its transaction after the session's earlier statements.
+    /// The statement will not run. It stays queued to fail its transaction after the session's
+    /// earlier statements.
     pub is_cancelled: bool,
 }
 
@@ -84,20 +85,30 @@ pub(super) struct RequestSlot {
     pub answer: Option<(Rc<ShardResponse>, u64, Duration)>,
 }
 
+/// The cost of one shard request.
+pub(super) struct RequestCost {
+    /// Rows transferred in both directions.
+    pub rows: u64,
+    /// Bytes transferred in both directions.
+    pub bytes: u64,
+    pub rows_scanned: u64,
+    pub latency: Duration,
+}
+
 impl RequestSlot {
     pub(super) fn is_answered(&self) -> bool {
         self.answer.is_some()
     }
 
-    /// Rows and bytes transferred, rows scanned, and latency (`waited` if unanswered).
-    pub(super) fn cost(&self, waited: Duration) -> (u64, u64, u64, Duration) {
+    /// An unanswered request is charged a latency of `round_duration`.
+    pub(super) fn cost(&self, waited: Duration) -> RequestCost {
         let attempts = u64::from(self.attempts);
         let (rows, bytes) = (attempts * self.payload.rows(), attempts * self.payload.bytes());
         match &self.answer {
             Some((answer, rows_scanned, latency)) => {
-                (rows + answer.rows(), bytes + answer.bytes(), *rows_scanned, *latency)
+                RequestCost { rows: rows + answer.rows(), bytes: bytes + answer.bytes(), rows_scanned: *rows_scanned, latency: *latency }
             }
-            None => (rows, bytes, 0, waited),
+            None => RequestCost { rows, bytes, rows_scanned: 0, latency: waited },
         }
     }
 
@@ -135,6 +146,7 @@ pub(super) struct RunningStatement {
     pub start_seq: u64,
     /// The gateway's `event_seq` at the last attempt to acquire the lock.
     pub last_attempt_seq: u64,
+    /// The client was told that the write timed out but will still complete.
     pub reported_pending: bool,
     pub cost: StatementCost,
     pub hedged: HedgeStats,

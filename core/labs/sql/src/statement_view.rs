@@ -92,8 +92,8 @@ fn flatten_plan(plan: &Plan, depth: usize, cost: &StatementCost, all: &mut Vec<P
             depth,
             rejected: JoinStrategy::ALL
                 .iter()
-                .find(|it| it.1.is_some() && it.1 == plan.rejected)
-                .map(|it| it.0),
+                .find(|(_, strategy)| strategy.is_some() && *strategy == plan.rejected)
+                .map(|(keyword, _)| *keyword),
             estimated_rows: plan.estimated_rows,
             shard_costs: plan
                 .stage
@@ -147,7 +147,7 @@ impl StatementView {
             cost: cost.shards.iter().find(|entry| entry.index == index).copied(),
             is_slowest: slowest == Some(index),
             timed_out: unresponsive.iter().any(|node| node % cost.shard_count == index),
-            hedged: outcome.hedged.shards.iter().rev().find(|it| it.0 == index).map(|it| it.1),
+            hedged: outcome.hedged.shards.iter().rev().find(|(shard, _)| *shard == index).map(|(_, won)| *won),
         };
         Self {
             event: (completed.seq, completed.at),
@@ -211,6 +211,7 @@ impl CompletedStatement {
     }
 }
 
+/// The client under which the UI reruns a query with a forced join strategy.
 pub const FORCED_PLAN_CLIENT: &str = "forced";
 
 /// The latest execution of each distinct query, ignoring forced plans.
@@ -235,7 +236,7 @@ pub fn queries_around_ddl(
     let is_ddl = |done: &str| done.starts_with("ALTER") || done.ends_with("INDEX");
     let index = completed
         .iter()
-        .rposition(|it| it.outcome.result.reply().is_some_and(|it| is_ddl(&it.command_tag)))?;
+        .rposition(|it| it.outcome.result.reply().is_some_and(|reply| is_ddl(&reply.command_tag)))?;
     let (before, mut pairs) = (latest_queries(&completed[..index]), Vec::new());
     for after in latest_queries(&completed[index..]) {
         if let Some(before) = before.iter().find(|it| it.outcome.text == after.outcome.text) {

@@ -1,11 +1,12 @@
 //! Owned, serializable data for the lab's UI.
 //!
-//! A completed statement is identified by the sequence number of its trace event. Results can have millions of rows, so
-//! they stay in the session and are fetched a window at a time.
+//! A completed statement is identified by the sequence number of its trace event. Results can have
+//! millions of rows, so they stay in the session and are fetched a window at a time.
 
 use crate::Process;
 use crate::dry_run::run_on_copy;
 use crate::fact::{self, SqlClusterView};
+use crate::message::{SqlEvent, StatementOutcome};
 use crate::metrics::CompletedStatement;
 use crate::statement_view::{self, CompletionStatus, StatementView};
 use alloc::string::{String, ToString};
@@ -15,6 +16,7 @@ use serde::Serialize;
 use shardlab_base::{Duration, ExecutionBudget, Time};
 use shardlab_runtime::lab::LabView;
 use shardlab_runtime::session::Session;
+use shardlab_sim::SimEventKind;
 
 /// An entry in the list of completed statements.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -157,7 +159,7 @@ pub fn compare_costs(session: &Session, before: u32, after: u32) -> Option<CostC
 pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> {
     let history = history(session, cluster);
     let changed_at = statement_view::queries_around_ddl(history)?.0.seq;
-    // Keep only the first execution after the change: later ones may meet unrelated faults.
+    // Keep only the first execution after the change: later ones may hit unrelated faults.
     let mut relevant: Vec<CompletedStatement> = Vec::new();
     for statement in history {
         if !relevant
@@ -174,7 +176,8 @@ pub fn schema_change(session: &Session, cluster: usize) -> Option<SchemaChange> 
     })
 }
 
-/// Runs `sql` on a copy of every cluster until `budget` is spent, and returns the last cluster's error message, if any.
+/// Runs `sql` on a copy of every cluster until `budget` is spent, and returns the last cluster's
+/// error message, if any.
 #[must_use]
 pub fn dry_run(
     session: &Session,
@@ -187,6 +190,33 @@ pub fn dry_run(
         error = run_on_copy(view, (client, sql), budget).and_then(Result::err);
     }
     error.map(|error| error.render(sql))
+}
+
+/// Whether trace event `seq` completes a statement of `client`, successfully or not.
+#[must_use]
+pub fn completes_statement(session: &Session, seq: u32, client: &str) -> bool {
+    traced_outcome(session, seq, client).is_some()
+}
+
+/// Whether trace event `seq` returns a result set to `client`.
+#[must_use]
+pub fn completes_query(session: &Session, seq: u32, client: &str) -> bool {
+    let reply = traced_outcome(session, seq, client).and_then(|outcome| outcome.result.reply());
+    reply.is_some_and(|reply| !reply.columns.is_empty())
+}
+
+/// Reads the trace, because the metrics retain only the most recent statements.
+fn traced_outcome<'s>(
+    session: &'s Session,
+    seq: u32,
+    client: &str,
+) -> Option<&'s StatementOutcome> {
+    let event = session.timeline().trace().get(seq)?;
+    let SimEventKind::Traced(payload) = &event.kind else { return None };
+    match payload.get::<Process>()? {
+        SqlEvent::Completed(outcome) if &*outcome.client == client => Some(outcome),
+        _ => None,
+    }
 }
 
 fn completed(view: LabView<'_, Process>) -> &[CompletedStatement] {

@@ -21,6 +21,7 @@ pub struct ExpectedAmplification {
     pub space: AmplificationRange,
 }
 
+/// An amplification factor of 1, in millionths.
 const ONE: i64 = 1_000_000;
 
 /// Estimates amplification at the engine's current depth.

@@ -25,33 +25,33 @@ pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::AckBeforeSync,
         "ack-before-sync",
-        "a write is acknowledged before its log record is on the disk",
+        "a write is acknowledged before its WAL record is durable",
     ),
     (
         Bug::BlindFilter,
-        "blind-filter",
-        "a Bloom filter does not know deleted keys, so that reads skip their tombstones",
+        "bloom-omits-tombstones",
+        "Bloom filters omit tombstones, so reads can return deleted values",
     ),
     (
         Bug::EarlyDrop,
         "drop-tombstones",
-        "a compaction drops tombstones though older values lie in deeper levels",
+        "compaction drops tombstones while deeper levels still hold older values",
     ),
-    (Bug::EarlyManifest, "early-manifest", "a sorted run is listed before it is written"),
+    (Bug::EarlyManifest, "early-manifest", "the manifest references an SSTable before it is written"),
     (
         Bug::NoJournal,
         "no-journal",
-        "a B-tree writes pages to their places without a copy, and a crash leaves half of them",
+        "a B-tree overwrites pages without a doublewrite journal, so a crash can tear them",
     ),
     (
         Bug::EarlyCut,
-        "early-log-cut",
-        "the log is deleted before what it tells of is on the disk elsewhere",
+        "early-wal-truncation",
+        "the WAL is truncated before its data is flushed or checkpointed",
     ),
     (
         Bug::EarlyCollect,
         "ignore-snapshots",
-        "an engine collects versions though an open snapshot still reads them",
+        "garbage collection removes versions that an open snapshot still needs",
     ),
 ];
 

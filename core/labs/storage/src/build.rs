@@ -82,11 +82,11 @@ impl Setup for Spec {
 
     fn chapters() -> Vec<ReferenceSection> {
         Vec::from([
-            ReferenceSection::new("Kinds of storage engines", spec::KINDS, |(keyword, _)| {
+            ReferenceSection::new("Storage engine types", spec::KINDS, |(keyword, _)| {
                 format!("engine a: {keyword}, 10000 keys, reads 50%")
             }),
             ReferenceSection::new(
-                "How an LSM merges its runs",
+                "LSM compaction styles",
                 spec::COMPACTIONS,
                 |(keyword, _)| format!("engine a: lsm {keyword}, 10000 keys, reads 50%"),
             ),

@@ -17,10 +17,10 @@ pub fn message(message: &Message, _: &NodeTable) -> String {
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::Recovered => "the engine is open",
-        Timer::NextOp(_) => "a worker begins with an operation",
-        Timer::ReadCompleted(_) => "blocks have come from the disk",
-        Timer::WriteCompleted => "writes are safe",
+        Timer::Recovered => "recovery completed",
+        Timer::NextOp(_) => "a worker starts its next operation",
+        Timer::ReadCompleted(_) => "disk read completed",
+        Timer::WriteCompleted => "disk write completed",
     }
 }
 
@@ -41,35 +41,35 @@ fn operation(operation: &CompletedStorageOp) -> (&'static str, String) {
         }
         StorageResponse::Written(_) => ("written", format!("writes key {key}")),
         StorageResponse::Found(Some(_)) => ("read", format!("reads key {key}")),
-        StorageResponse::Found(None) => ("read", format!("finds no key {key}")),
+        StorageResponse::Found(None) => ("read", format!("reads key {key} (not found)")),
         StorageResponse::Scanned(found) => {
-            ("scanned", format!("scans {} from {key} on", pluralize(found.len(), "key")))
+            ("scanned", format!("scans {} starting at key {key}", pluralize(found.len(), "key")))
         }
     };
     if operation.mvcc.snapshot_scan_limit.is_some() {
-        return (kind, format!("the reader of the snapshot {action} in {latency}"));
+        return (kind, format!("the snapshot reader {action} in {latency}"));
     }
     (kind, format!("worker {} {action} in {latency}", worker + 1))
 }
 
 fn background(background: BackgroundEvent) -> (&'static str, String) {
     match background {
-        BackgroundEvent::Stalled => ("stalled", String::from("has no room: writes wait")),
-        BackgroundEvent::Resumed => ("resumed", String::from("has room again: writes go on")),
+        BackgroundEvent::Stalled => ("stalled", String::from("stalls writes")),
+        BackgroundEvent::Resumed => ("resumed", String::from("resumes writes")),
         BackgroundEvent::Flushed(size) => {
-            ("flushed", format!("has written a memtable of {}", bytes(size)))
+            ("flushed", format!("flushed a memtable of {}", bytes(size)))
         }
         BackgroundEvent::CompactionStarted(from, size) => {
-            ("compacts", format!("merges {} of level {from} into level {}", bytes(size), from + 1))
+            ("compacts", format!("starts compacting {} from level {from} into level {}", bytes(size), from + 1))
         }
         BackgroundEvent::Compacted(from, size) => {
-            ("merged", format!("has merged {} into level {}", bytes(size), from + 1))
+            ("merged", format!("compacted {} into level {}", bytes(size), from + 1))
         }
         BackgroundEvent::CheckpointStarted(pages) => {
-            ("checkpoint", format!("begins a checkpoint of {}", pluralize(pages, "changed page")))
+            ("checkpoint", format!("begins a checkpoint of {}", pluralize(pages, "dirty page")))
         }
         BackgroundEvent::Checkpointed(pages) => {
-            ("checkpointed", format!("has {} in place", pluralize(pages, "changed page")))
+            ("checkpointed", format!("checkpointed {}", pluralize(pages, "dirty page")))
         }
     }
 }
@@ -79,13 +79,13 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
     match event {
         EngineEvent::Opened(opened) if opened.is_restart => {
             let (read, found) = (bytes(opened.bytes_read), pluralize(opened.entries.len(), "key"));
-            let text = format!("is open again: has read {read}, and finds {found}");
+            let text = format!("recovered {found} after reading {read}");
             EventDescription::new(TimelineLane::Protocol, "opened", text)
         }
         EngineEvent::Opened(_) => EventDescription::new(
             TimelineLane::Network,
             "opened",
-            String::from("is open, and empty"),
+            String::from("opened an empty database"),
         ),
         EngineEvent::Snapshot(Some(at)) => EventDescription::new(
             TimelineLane::Protocol,
@@ -95,7 +95,7 @@ pub fn event(event: &EngineEvent, _: &NodeTable) -> EventDescription {
         EngineEvent::Snapshot(None) => EventDescription::new(
             TimelineLane::Protocol,
             "snapshot",
-            String::from("the reader closes its snapshot"),
+            String::from("the reader releases its snapshot"),
         ),
         EngineEvent::Completed(it) => {
             let (kind, text) = operation(it);

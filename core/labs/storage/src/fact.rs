@@ -25,8 +25,8 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
     let (workers, waiting) = process.workers();
     let line = |label: &str, value: String| (String::from(label), value);
     let mut rows = Vec::from([
-        line("Workers that wait", format!("{waiting} of {workers}")),
-        line("On the disk", bytes(process.files().bytes())),
+        line("Busy workers", format!("{waiting} of {workers}")),
+        line("Disk usage", bytes(process.files().bytes())),
     ]);
     match process.engine() {
         DiskEngine::Lsm(lsm) => {
@@ -35,7 +35,7 @@ pub fn state_fields(process: &Process, _: &NodeTable) -> Vec<(String, String)> {
         }
         DiskEngine::Btree(tree) => {
             rows.push(line("Pages", tree.extent().1.to_string()));
-            rows.push(line("Changed pages", tree.pool().dirty.to_string()));
+            rows.push(line("Dirty pages", tree.pool().dirty.to_string()));
         }
     }
     rows
@@ -46,6 +46,7 @@ pub fn describe_disk(_: &Rc<EngineNodeConfig>, disk: &EngineDisk) -> Option<Stri
     Some(bytes(disk.files.bytes()))
 }
 
+/// `(part, total)`: usage and capacity, or completed and total work.
 pub type PartOfTotal = (u64, u64);
 
 #[derive(Clone, Debug, PartialEq, Serialize)]

@@ -1,7 +1,7 @@
 //! Storage invariants: acknowledged writes are durable and visible to reads.
 
 use super::keywords::{CRASH_SAFE, INVARIANTS};
-use super::metrics::EngineMetrics;
+use super::metrics::{EngineMetrics, Violations};
 use crate::Process;
 use alloc::format;
 use alloc::string::String;
@@ -23,8 +23,7 @@ impl StorageInvariant {
         INVARIANTS[self.0].0 == CRASH_SAFE
     }
 
-    /// The number of violations and the first violating event.
-    fn violations(self, input: StorageCheckInput<'_>) -> (u64, Option<u32>) {
+    fn violations(self, input: StorageCheckInput<'_>) -> Violations {
         if self.is_durability() { input.metrics.lost_writes } else { input.metrics.wrong_reads }
     }
 }
@@ -39,27 +38,27 @@ impl Invariant<Process> for StorageInvariant {
     }
 
     fn holds(self, input: StorageCheckInput<'_>) -> bool {
-        self.violations(input).0 == 0
+        self.violations(input).count == 0
     }
 
     fn vacuous_reason(self, input: StorageCheckInput<'_>) -> Option<&'static str> {
         if self.is_durability() {
-            return (input.metrics.open_count < 2).then_some("the engine was never off");
+            return (input.metrics.open_count < 2).then_some("the engine never restarted");
         }
-        (input.metrics.read_latency.total() == 0).then_some("nobody has read anything")
+        (input.metrics.read_latency.total() == 0).then_some("no reads completed")
     }
 
     fn describe(self, clusters: &[StorageCheckInput<'_>], _: &NodeTable) -> String {
-        let count: u64 = clusters.iter().map(|input| self.violations(*input).0).sum();
+        let count: u64 = clusters.iter().map(|input| self.violations(*input).count).sum();
         match (self.is_durability(), count) {
-            (true, 0) => String::from("nothing lost"),
+            (true, 0) => String::from("no writes lost"),
             (true, _) => format!("{} lost", pluralize(count, "write")),
-            (false, 0) => String::from("no wrong read"),
-            (false, _) => pluralize(count, "wrong read"),
+            (false, 0) => String::from("no incorrect reads"),
+            (false, _) => pluralize(count, "incorrect read"),
         }
     }
 
     fn evidence(self, clusters: &[StorageCheckInput<'_>]) -> Vec<u32> {
-        clusters.iter().filter_map(|input| self.violations(*input).1).collect()
+        clusters.iter().filter_map(|input| self.violations(*input).first_event).collect()
     }
 }

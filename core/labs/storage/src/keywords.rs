@@ -3,56 +3,56 @@
 use shardlab_base::text::KeywordDoc;
 
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("engine", "a storage engine on one machine, and workers that write and read")];
+    &[("engine", "a single-node storage engine with a built-in workload")];
 
 pub const EXAMPLES: &[KeywordDoc] =
     &[("engine", "engine   a: lsm levelled, 10000 keys, 8 workers, reads 50%")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("memtable", "an LSM writes a sorted run once so much has come: memtable 64kB"),
+    ("memtable", "LSM memtable size that triggers a flush: memtable 64kB"),
     (
         "fanout",
-        "each level is so many times as large as the one above, or has so many runs: fanout 4",
+        "size ratio between LSM levels (levelled) or runs per level (tiered): fanout 4",
     ),
-    ("filter", "bits of a Bloom filter for each key: filter 10"),
-    ("page", "the size of a page of a B-tree: page 4kB"),
-    ("log", "a B-tree writes its changed pages once the log has so much: log 1MB"),
-    ("cache", "memory for blocks or pages: cache 256kB"),
-    ("keys", "among how many keys workers choose: 10000 keys"),
-    ("value", "how long values are: value 100B"),
-    ("workers", "how many work at once, each on one operation: 8 workers"),
-    ("reads", "the share of reads: reads 50%"),
-    ("scans", "the share of scans, and how many keys each reads: scans 5% of 20"),
-    ("deletes", "the share of deletes: deletes 5%"),
-    ("zipf", "some keys are asked for more: zipf 0.99"),
-    ("ycsb", "a workload of YCSB, a to f; workers first write each key once: ycsb e"),
-    ("mvcc", "each write is a version of its own; those that nobody can read are collected"),
-    ("snapshot", "mvcc, and a reader keeps a snapshot open for so long: snapshot 1s..3s"),
-    ("sequential", "one key after the other"),
-    ("think", "how long a worker thinks between two operations: think 100us"),
+    ("filter", "Bloom filter bits per key: filter 10"),
+    ("page", "B-tree page size: page 4kB"),
+    ("log", "WAL size that triggers a B-tree checkpoint: log 1MB"),
+    ("cache", "block cache or buffer pool size: cache 256kB"),
+    ("keys", "number of keys in the workload: 10000 keys"),
+    ("value", "value size: value 100B"),
+    ("workers", "number of concurrent workers, each running one operation at a time: 8 workers"),
+    ("reads", "percentage of point reads: reads 50%"),
+    ("scans", "percentage of scans, and keys per scan: scans 5% of 20"),
+    ("deletes", "percentage of deletes: deletes 5%"),
+    ("zipf", "Zipfian key distribution with this exponent: zipf 0.99"),
+    ("ycsb", "YCSB workload a to f, after a load phase that writes each key once: ycsb e"),
+    ("mvcc", "stores each write as a new version and garbage-collects obsolete versions"),
+    ("snapshot", "enables MVCC and holds a snapshot open during this interval: snapshot 1s..3s"),
+    ("sequential", "accesses keys in ascending order"),
+    ("think", "think time between a worker's operations: think 100us"),
 ];
 
 /// Triggers for `when`.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("stalled", "writes have to wait for the engine"),
-    ("flushed", "a memtable was written to the disk"),
-    ("merged", "runs were merged into a deeper level"),
-    ("checkpointed", "the changed pages of a B-tree are in their places"),
+    ("stalled", "a write stall began"),
+    ("flushed", "a memtable was flushed"),
+    ("merged", "a compaction completed"),
+    ("checkpointed", "a B-tree checkpoint completed"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("write-amplification", "bytes that went to the disk for each byte that workers wrote"),
-    ("read-amplification", "blocks or pages that a read looked into, on average"),
-    ("space-amplification", "bytes on the disk for each byte that is still of use"),
-    ("cache-hits", "the share of blocks and pages that were in memory when they were needed"),
-    ("stalls", "how often writes had to wait for the engine"),
-    ("stalled-time", "how long writes had to wait for the engine, in all"),
-    ("write-p99", "of a hundred writes, one was slower; told by steps, up to 3.1 % too long"),
-    ("slowest-write", "how long the slowest write took"),
-    ("compaction-debt", "by how many bytes levels are larger than they should be"),
-    ("kept-versions", "versions that an engine with mvcc holds"),
-    ("lost-writes", "acknowledged writes that were not on the disk after a crash"),
-    ("wrong-reads", "reads that missed what had been acknowledged before they began"),
+    ("write-amplification", "bytes written to disk per byte written by the workload"),
+    ("read-amplification", "mean number of blocks or pages accessed per point read"),
+    ("space-amplification", "bytes on disk per byte of live data"),
+    ("cache-hits", "hit rate of the block cache or buffer pool"),
+    ("stalls", "number of write stalls"),
+    ("stalled-time", "total duration of write stalls"),
+    ("write-p99", "99th percentile write latency; histogram buckets overestimate by up to 3.1%"),
+    ("slowest-write", "maximum write latency"),
+    ("compaction-debt", "bytes by which LSM levels exceed their target sizes"),
+    ("retained-versions", "number of stored MVCC versions"),
+    ("lost-writes", "acknowledged writes missing after crash recovery"),
+    ("wrong-reads", "reads that missed a previously acknowledged write or deviated from their snapshot"),
 ];
 
 pub const DURATION_METRICS: &[&str] = &["stalled-time", "write-p99", "slowest-write"];
@@ -62,14 +62,15 @@ pub const CLIENT_METRICS: &[&str] = &["throughput", "latency", "p50", "p99", "re
 
 pub const CRASH_SAFE: &str = "crash-safe";
 
-pub const RIGHT_READS: &str = "right-reads";
+pub const RIGHT_READS: &str = "correct-reads";
 
 pub const INVARIANTS: &[KeywordDoc] = &[
-    (CRASH_SAFE, "what was acknowledged is on the disk after a crash"),
+    (CRASH_SAFE, "acknowledged writes survive a crash"),
     (
         RIGHT_READS,
-        "a read gives what was acknowledged last before it began, or something newer; a snapshot stays as it was",
+        "a read returns the last write acknowledged before it began, or a newer one; snapshot \
+         reads are repeatable",
     ),
 ];
 
-pub const SUGGESTED_EXPECTATION: &str = "expect right-reads";
+pub const SUGGESTED_EXPECTATION: &str = "expect correct-reads";

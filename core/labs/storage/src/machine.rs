@@ -53,8 +53,9 @@ pub struct Process {
     follow_up: Vec<Option<StorageOp>>,
     /// Write completions already delivered to the engine.
     completed_writes: u32,
-    /// Bytes written and read since the last operation completed.
-    unreported_io: (u64, u64),
+    /// Disk I/O since the last operation completed; reported with the next one.
+    unreported_bytes_written: u64,
+    unreported_bytes_read: u64,
 }
 
 type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
@@ -103,7 +104,7 @@ impl Process {
 
     /// Opens the snapshot at its start time, scans random ranges and releases it at the end.
     fn step_snapshot_reader(&mut self, worker: u32, ctx: Ctx<'_, '_>) {
-        let EngineWorkload { snapshot, keys, scan_length: scan, .. } = self.config.workload;
+        let EngineWorkload { snapshot, keys, scan_length, .. } = self.config.workload;
         let (Some(mvcc), Some((from, until))) = (&mut self.mvcc, snapshot) else { return };
         if ctx.now < from {
             ctx.set_timer(Timer::NextOp(worker), from.since(ctx.now));
@@ -114,7 +115,7 @@ impl Process {
             }
             self.submit(
                 worker,
-                StorageOp::Scan(ctx.rng.below(keys.into()), scan),
+                StorageOp::Scan(ctx.rng.below(keys.into()), scan_length),
                 self.snapshot,
                 ctx,
             );
@@ -140,23 +141,24 @@ impl Process {
 
     /// Turns engine output into effects. The write goes last, because later effects wait for it.
     fn apply_output(&mut self, out: EngineOutput, ctx: Ctx<'_, '_>) {
-        let EngineOutput { changes, reads, responses, events: work } = out;
+        let EngineOutput { changes, reads, responses, events } = out;
         let debt = match &self.engine {
             DiskEngine::Lsm(lsm) => lsm.levels().compaction_debt(lsm.config()),
             DiskEngine::Btree(_) => 0,
         };
-        for work in work {
-            ctx.trace(EngineEvent::Background(work, debt));
+        for event in events {
+            ctx.trace(EngineEvent::Background(event, debt));
         }
         for (worker, response, cost) in responses {
             let in_flight = self.workers.get_mut(worker as usize).and_then(Option::take);
             let Some((op, started_at)) = in_flight else { continue };
-            let (bytes_written, bytes_read) = core::mem::take(&mut self.unreported_io);
+            let bytes_written = core::mem::take(&mut self.unreported_bytes_written);
+            let bytes_read = core::mem::take(&mut self.unreported_bytes_read);
             let (latency, files) = (ctx.now.since(started_at), self.files.bytes());
-            let EngineWorkload { workers, scan_length: scan, .. } = self.config.workload;
+            let EngineWorkload { workers, scan_length, .. } = self.config.workload;
             let versions = MvccInfo {
                 version_count: self.mvcc().map(Mvcc::versions),
-                snapshot_scan_limit: (worker == workers).then_some(scan),
+                snapshot_scan_limit: (worker == workers).then_some(scan_length),
             };
             let completed = CompletedStorageOp {
                 worker,
@@ -172,14 +174,14 @@ impl Process {
             ctx.trace(EngineEvent::Completed(Rc::new(completed)));
             ctx.set_timer(Timer::NextOp(worker), self.config.workload.think_time);
         }
-        for bytes_read in reads {
-            ctx.read_disk(Timer::ReadCompleted(bytes_read.id), bytes_read.bytes);
-            self.unreported_io.1 += bytes_read.bytes;
-            self.pending_reads.push(bytes_read);
+        for read in reads {
+            ctx.read_disk(Timer::ReadCompleted(read.id), read.bytes);
+            self.unreported_bytes_read += read.bytes;
+            self.pending_reads.push(read);
         }
         if !changes.is_empty() {
             for change in &changes {
-                self.unreported_io.0 += change.bytes();
+                self.unreported_bytes_written += change.bytes();
                 self.files.apply(change.clone());
             }
             ctx.persist(WriteBatch(changes));
@@ -232,21 +234,22 @@ impl Machine for Process {
             entries: entries.into(),
         })));
         ctx.read_disk(Timer::Recovered, bytes_read);
-        let EngineWorkload { workers, keys, distribution: choice, snapshot, .. } = config.workload;
+        let EngineWorkload { workers, keys, distribution, snapshot, .. } = config.workload;
         Self {
             config: config.clone(),
             engine,
             mvcc,
             snapshot: None,
             files: disk.files.clone(),
-            keys: KeyGenerator::new("", keys, choice),
+            keys: KeyGenerator::new("", keys, distribution),
             workers: alloc::vec![None; workers as usize + usize::from(snapshot.is_some())],
             pending_reads: Vec::new(),
             started_ops: 0,
             inserted_keys: 0,
             follow_up: alloc::vec![None; workers as usize],
             completed_writes: 0,
-            unreported_io: (0, bytes_read),
+            unreported_bytes_written: 0,
+            unreported_bytes_read: bytes_read,
         }
     }
 

@@ -42,9 +42,7 @@ impl Hash for Request {
 pub enum Timer {
     /// The startup reads have finished.
     Recovered,
-    /// Carries the worker index.
     NextOp(u32),
-    /// Carries the read ID.
     ReadCompleted(u32),
     WriteCompleted,
 }

@@ -14,8 +14,8 @@ pub struct EngineMetrics {
     pub open_count: u32,
     /// Logical bytes written by workers.
     pub user_bytes: u64,
-    /// Bytes written and read.
-    pub disk_io: (u64, u64),
+    pub disk_bytes_written: u64,
+    pub disk_bytes_read: u64,
     pub file_bytes: u64,
     /// Includes scans.
     pub read_latency: Histogram,
@@ -23,27 +23,38 @@ pub struct EngineMetrics {
     pub write_latency: Histogram,
     latency: Histogram,
     slowest_write: Duration,
-    /// Point reads and the blocks that they accessed.
-    pub gets: (u64, u64),
-    /// Block accesses and cache misses.
-    pub blocks: (u64, u64),
-    /// Stall count, total duration of finished stalls, and start of the current one.
-    pub stalls: (u64, Duration, Option<Time>),
+    pub point_reads: u64,
+    /// Blocks accessed by point reads.
+    pub point_read_blocks: u64,
+    pub block_accesses: u64,
+    pub cache_misses: u64,
+    pub stalls: u64,
+    /// Total duration of the write stalls that have ended.
+    pub past_stall_time: Duration,
+    /// Start of the current write stall.
+    pub stalled_since: Option<Time>,
     /// Bytes by which levels exceed their targets.
     pub compaction_debt: u64,
-    /// Count and first violating event.
-    pub lost_writes: (u64, Option<u32>),
-    /// Count and first violating event.
-    pub wrong_reads: (u64, Option<u32>),
+    pub lost_writes: Violations,
+    pub wrong_reads: Violations,
     /// Number of stored versions; `None` without MVCC.
     versions: Option<u64>,
     last_event: Option<u32>,
 }
 
-fn record_violations(violations: &mut (u64, Option<u32>), count: u64, seq: u32) {
-    if count > 0 {
-        violations.0 += count;
-        violations.1.get_or_insert(seq);
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Violations {
+    pub count: u64,
+    /// Sequence number of the first violating trace event.
+    pub first_event: Option<u32>,
+}
+
+impl Violations {
+    fn record(&mut self, count: u64, seq: u32) {
+        if count > 0 {
+            self.count += count;
+            self.first_event.get_or_insert(seq);
+        }
     }
 }
 
@@ -56,12 +67,13 @@ impl EngineMetrics {
         common: &mut CommonMetrics,
     ) {
         self.latency.add(completed.latency);
-        self.disk_io =
-            (self.disk_io.0 + completed.bytes_written, self.disk_io.1 + completed.bytes_read);
+        self.disk_bytes_written += completed.bytes_written;
+        self.disk_bytes_read += completed.bytes_read;
         (self.file_bytes, self.versions) = (completed.file_bytes, completed.mvcc.version_count);
         let (accessed, fetched) =
             (u64::from(completed.cost.blocks_accessed), u64::from(completed.cost.blocks_read));
-        self.blocks = (self.blocks.0 + accessed.max(fetched), self.blocks.1 + fetched);
+        self.block_accesses += accessed.max(fetched);
+        self.cache_misses += fetched;
         match &completed.response {
             StorageResponse::Written(entry) => {
                 self.write_latency.add(completed.latency);
@@ -70,12 +82,13 @@ impl EngineMetrics {
             }
             StorageResponse::Found(_) => {
                 self.read_latency.add(completed.latency);
-                self.gets = (self.gets.0 + 1, self.gets.1 + accessed);
+                self.point_reads += 1;
+                self.point_read_blocks += accessed;
             }
             StorageResponse::Scanned(_) => self.read_latency.add(completed.latency),
         }
-        let is_correct = self.model.completed(at, completed);
-        record_violations(&mut self.wrong_reads, u64::from(!is_correct), seq);
+        let is_correct = self.model.record_or_check(at, completed);
+        self.wrong_reads.record(u64::from(!is_correct), seq);
         let bucket = common.series.bucket_mut(at);
         bucket.succeeded += 1;
         bucket.latency_sum += completed.latency.0;
@@ -83,33 +96,33 @@ impl EngineMetrics {
     }
 
     fn stall_time(&self, now: Time) -> Duration {
-        let (_, before, since) = self.stalls;
-        before + since.map_or(Duration::ZERO, |since| now.since(since))
+        self.past_stall_time + self.stalled_since.map_or(Duration::ZERO, |start| now.since(start))
     }
 
     fn metric(&self, name: &str, now: Time) -> Option<Number> {
         let ratio =
-            |of: u64, all: u64| (all > 0).then(|| Number::ratio(fraction_millionths(of, all)));
+            |numerator: u64, denominator: u64| (denominator > 0).then(|| Number::ratio(fraction_millionths(numerator, denominator)));
         let time = |span: Duration, of: &Histogram| (of.total() > 0).then(|| Number::time(span.0));
         match name {
-            "write-amplification" => ratio(self.disk_io.0, self.user_bytes),
-            "read-amplification" => ratio(self.gets.1, self.gets.0),
+            "write-amplification" => ratio(self.disk_bytes_written, self.user_bytes),
+            "read-amplification" => ratio(self.point_read_blocks, self.point_reads),
             "space-amplification" => ratio(self.file_bytes, self.model.live_bytes),
             "cache-hits" => {
-                let (all, fetched) = self.blocks;
-                (all > 0).then(|| Number::share(fraction_millionths(all - fetched, all)))
+                let (accesses, hits) = (self.block_accesses, self.block_accesses - self.cache_misses);
+                (accesses > 0).then(|| Number::share(fraction_millionths(hits, accesses)))
             }
-            "stalls" => Some(Number::count(self.stalls.0)),
+            "stalls" => Some(Number::count(self.stalls)),
             "stalled-time" => Some(Number::time(self.stall_time(now).0)),
             "write-p99" => time(self.write_latency.quantile(990), &self.write_latency),
             "read-p99" => time(self.read_latency.quantile(990), &self.read_latency),
             "slowest-write" => time(self.slowest_write, &self.write_latency),
             "compaction-debt" => Some(Number::bytes(self.compaction_debt)),
-            "kept-versions" => self.versions.map(Number::count),
-            "lost-writes" => Some(Number::count(self.lost_writes.0)),
-            "wrong-reads" => Some(Number::count(self.wrong_reads.0)),
+            "retained-versions" => self.versions.map(Number::count),
+            "lost-writes" => Some(Number::count(self.lost_writes.count)),
+            "wrong-reads" => Some(Number::count(self.wrong_reads.count)),
             "throughput" => {
                 let done = u128::from(self.latency.total());
+                // Converts operations per microsecond to millionths of an operation per second.
                 Some(Number::rate(done * 1_000_000_000_000 / u128::from(now.0.max(1))))
             }
             "latency" => time(self.latency.mean(), &self.latency),
@@ -135,8 +148,8 @@ impl MetricsCollector for EngineMetrics {
         match event {
             EngineEvent::Opened(recovery) => {
                 self.open_count += 1;
-                let lost = self.model.recovered(at, recovery);
-                record_violations(&mut self.lost_writes, lost, seq);
+                let lost = self.model.check_recovery(at, recovery);
+                self.lost_writes.record(lost, seq);
             }
             EngineEvent::Completed(completed) => self.completed(at, seq, completed, common),
             EngineEvent::Snapshot(at) => self.model.set_snapshot(at.is_some()),
@@ -144,12 +157,12 @@ impl MetricsCollector for EngineMetrics {
                 self.compaction_debt = *debt;
                 match work {
                     BackgroundEvent::Stalled => {
-                        self.stalls.0 += 1;
-                        self.stalls.2 = Some(at);
+                        self.stalls += 1;
+                        self.stalled_since = Some(at);
                     }
                     BackgroundEvent::Resumed => {
-                        self.stalls.1 = self.stall_time(at);
-                        self.stalls.2 = None;
+                        self.past_stall_time = self.stall_time(at);
+                        self.stalled_since = None;
                     }
                     BackgroundEvent::Flushed(_)
                     | BackgroundEvent::CompactionStarted(..)
@@ -182,8 +195,8 @@ impl MetricsCollector for EngineMetrics {
 
     fn evidence(&self, name: &str, _: &CommonMetrics) -> Option<u32> {
         match name {
-            "lost-writes" => self.lost_writes.1,
-            "wrong-reads" => self.wrong_reads.1,
+            "lost-writes" => self.lost_writes.first_event,
+            "wrong-reads" => self.wrong_reads.first_event,
             _ => self
                 .last_event
                 .filter(|_| super::keywords::METRICS.iter().any(|(it, _)| *it == name)),

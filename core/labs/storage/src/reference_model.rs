@@ -6,7 +6,7 @@ use shardlab_base::Time;
 use shardlab_storage::disk::{Entry, Key, StorageResponse};
 use shardlab_storage::{CowTree, OrderedStore};
 
-/// The last two acknowledged writes of a key.
+/// The last two acknowledged writes of a key, each with its acknowledgment time.
 #[derive(Clone, Copy, Debug)]
 struct AckedWrites {
     last: (Time, Entry),
@@ -62,7 +62,7 @@ impl ReferenceModel {
     }
 
     /// Records a write or checks a read. Returns false if the read is incorrect.
-    pub fn completed(&mut self, at: Time, completed: &CompletedStorageOp) -> bool {
+    pub fn record_or_check(&mut self, at: Time, completed: &CompletedStorageOp) -> bool {
         if let (Some(count), StorageResponse::Scanned(found)) =
             (completed.mvcc.snapshot_scan_limit, &completed.response)
         {
@@ -98,7 +98,7 @@ impl ReferenceModel {
 
     /// Returns the number of acknowledged writes missing after recovery, and resets the model to
     /// the recovered contents.
-    pub fn recovered(&mut self, at: Time, recovered: &RecoveryReport) -> u64 {
+    pub fn check_recovery(&mut self, at: Time, recovered: &RecoveryReport) -> u64 {
         let mut found = recovered.entries.iter().peekable();
         let mut lost = 0;
         for (key, acked) in self.keys.scan((Bound::Unbounded, Bound::Unbounded)) {

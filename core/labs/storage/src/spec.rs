@@ -3,7 +3,6 @@
 
 use super::workload::EngineWorkload;
 use alloc::format;
-use alloc::string::String;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
 use shardlab_storage::disk::EngineConfig;
@@ -11,18 +10,18 @@ use shardlab_storage::disk::btree;
 use shardlab_storage::disk::lsm::{self, CompactionStyle};
 
 pub const KINDS: &[KeywordDoc] = &[
-    ("lsm", "a log-structured merge tree: sorted runs that are merged later"),
-    ("btree", "a B-tree of pages that are changed in their places"),
+    ("lsm", "a log-structured merge tree with background compaction"),
+    ("btree", "an update-in-place B+ tree with a buffer pool"),
 ];
 
 pub const COMPACTIONS: &[KeywordDoc] = &[
     (
         "levelled",
-        "a level is one run: reads look into few runs, and data is written again more often",
+        "one sorted run per level; lower read amplification, higher write amplification",
     ),
     (
         "tiered",
-        "a level collects runs: data is written again less often, and reads look into more runs",
+        "several sorted runs per level; lower write amplification, higher read amplification",
     ),
 ];
 
@@ -51,7 +50,7 @@ impl Spec {
     pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
         let workload = EngineWorkload::default();
         let Some(token) = reader.next_token() else {
-            return reader.fail(String::from("Which engine? Such as: lsm levelled, or btree"));
+            return reader.expected_next("an engine type (`lsm` or `btree`)");
         };
         let engine = match token.raw {
             "lsm" => {
@@ -87,38 +86,38 @@ impl Spec {
             reader.next_token();
             match reader.bytes(description, MAX_SIZE_BYTES)? {
                 bytes if bytes < min_bytes => {
-                    reader.fail(format!("That is at least {min_bytes} bytes."))
+                    reader.expected(&format!("{description} of at least {min_bytes} bytes"))
                 }
                 bytes => Ok(bytes),
             }
         };
         match (&mut self.engine, keyword) {
             (EngineConfig::Lsm(lsm), "memtable") => {
-                lsm.memtable = size("the size of a memtable", 1_000)?;
+                lsm.memtable = size("a memtable size", 1_000)?;
             }
-            (EngineConfig::Lsm(lsm), "cache") => lsm.cache = size("the size of the cache", 0)?,
-            (EngineConfig::Btree(tree), "cache") => tree.cache = size("the size of the cache", 0)?,
-            (EngineConfig::Btree(tree), "log") => tree.log = size("the size of the log", 1_000)?,
+            (EngineConfig::Lsm(lsm), "cache") => lsm.cache = size("a cache size", 0)?,
+            (EngineConfig::Btree(tree), "cache") => tree.cache = size("a cache size", 0)?,
+            (EngineConfig::Btree(tree), "log") => tree.log = size("a WAL size", 1_000)?,
             (EngineConfig::Btree(tree), "page") => {
-                let page = size("the size of a page", 256)?;
+                let page = size("a page size", 256)?;
                 if page > 64_000 {
-                    return reader.fail(String::from("A page has at most 64kB."));
+                    return reader.expected("a page size of at most `64kB`");
                 }
                 tree.page = page as u32;
             }
             (EngineConfig::Lsm(lsm), "fanout") => {
                 reader.next_token();
-                lsm.fanout = reader.count("how many times as large a level is", 2, 100)? as u32;
+                lsm.fanout = reader.count("a fanout", 2, 100)? as u32;
             }
             (EngineConfig::Lsm(lsm), "filter") => {
                 reader.next_token();
-                lsm.filter = reader.count("bits of a filter for each key", 0, 32)? as u32;
+                lsm.filter = reader.count("a number of Bloom filter bits per key", 0, 32)? as u32;
             }
             _ => {
                 let keyword = reader.next_token().map_or("", |token| token.raw);
                 let kind =
-                    if matches!(self.engine, EngineConfig::Lsm(_)) { "an lsm" } else { "a btree" };
-                return reader.fail(format!("{kind} has no option \"{keyword}\"."));
+                    if matches!(self.engine, EngineConfig::Lsm(_)) { "lsm" } else { "btree" };
+                return reader.fail(format!("unknown {kind} option `{keyword}`"));
             }
         }
         Ok(())

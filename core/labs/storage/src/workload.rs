@@ -11,6 +11,9 @@ use shardlab_storage::disk::{Key, StorageOp};
 const MAX_WORKERS: u64 = 256;
 const MAX_KEYS: u64 = 200_000;
 const MAX_VALUE_BYTES: u64 = 64_000;
+/// Zipf exponents are in thousandths.
+const MAX_ZIPF_EXPONENT: u64 = 5_000;
+const YCSB_ZIPF_EXPONENT: u32 = 990;
 /// Ensures that simulated time advances.
 const MIN_THINK_TIME: Duration = Duration::micros(10);
 
@@ -19,7 +22,7 @@ pub struct EngineWorkload {
     pub workers: u32,
     pub keys: u32,
     pub value_bytes: u32,
-    /// Fraction of operations in millionths, as are `scans` and `deletes`. The rest are puts.
+    /// The operation mix, in parts per million. The remaining operations are puts.
     pub reads: u32,
     pub scans: u32,
     pub deletes: u32,
@@ -65,9 +68,7 @@ impl EngineWorkload {
             }
             self.keys = reader.count("a number of keys", 1, MAX_KEYS)? as u32;
             if !reader.accept("keys") {
-                reader.next_token();
-                let message = "What of? Such as: 10000 keys, 8 workers";
-                return reader.fail(String::from(message));
+                return reader.expected_next("`keys` or `workers`");
             }
             return Ok(true);
         }
@@ -76,29 +77,29 @@ impl EngineWorkload {
             "value" => {
                 reader.next_token();
                 self.value_bytes =
-                    reader.bytes("how long values are, such as 100B", MAX_VALUE_BYTES)? as u32;
+                    reader.bytes("a value size", MAX_VALUE_BYTES)? as u32;
             }
             "reads" | "scans" | "deletes" => {
                 reader.next_token();
-                let share = reader.fraction("a share of all operations")?;
+                let share = reader.fraction("a percentage of operations")?;
                 match keyword {
                     "reads" => self.reads = share,
                     "scans" => self.scans = share,
                     _ => self.deletes = share,
                 }
                 if self.reads + self.scans + self.deletes > 1_000_000 {
-                    let message = "These shares are more than 100% together.";
+                    let message = "`reads`, `scans` and `deletes` add up to more than 100%";
                     return reader.fail(String::from(message));
                 }
                 if keyword == "scans" && reader.accept("of") {
-                    self.scan_length = reader.count("how many keys a scan reads", 1, 1_000)? as u32;
+                    self.scan_length = reader.count("a scan length", 1, 1_000)? as u32;
                 }
             }
             "zipf" => {
                 reader.next_token();
-                let exponent = reader.amount("an exponent, such as 0.99", Unit::Plain)? / 1_000;
-                if exponent > 5_000 {
-                    return reader.fail(String::from("An exponent is at most 5."));
+                let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Plain)? / 1_000;
+                if exponent > MAX_ZIPF_EXPONENT {
+                    return reader.expected("a Zipf exponent of at most 5");
                 }
                 self.distribution = KeyDistribution::Zipf(exponent as u32);
             }
@@ -121,10 +122,9 @@ impl EngineWorkload {
             "think" => {
                 reader.next_token();
                 self.think_time =
-                    reader.duration("how long a worker thinks between two operations")?;
+                    reader.duration("a think time")?;
                 if self.think_time < MIN_THINK_TIME {
-                    let message = "A worker thinks for 10us at least.";
-                    return reader.fail(String::from(message));
+                    return reader.expected("a think time of at least `10us`");
                 }
             }
             _ => return Ok(false),
@@ -133,7 +133,7 @@ impl EngineWorkload {
     }
 
     fn parse_snapshot(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let keyword = reader.word("when it is open, such as 1s..3s")?;
+        let keyword = reader.word("a time interval such as `1s..3s`")?;
         let time = |it: Quantity| {
             u64::try_from(it.millionths).ok().filter(|_| it.unit == Unit::Time).map(Time)
         };
@@ -141,12 +141,12 @@ impl EngineWorkload {
         (self.mvcc, self.snapshot) = (true, interval.filter(|(from, until)| from < until));
         match self.snapshot {
             Some(_) => Ok(()),
-            None => reader.fail(String::from("From when until when? Such as: snapshot 1s..3s")),
+            None => reader.expected("a time interval such as `1s..3s`"),
         }
     }
 
     fn parse_ycsb(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let keyword = reader.word("a to f")?;
+        let keyword = reader.word("a YCSB workload from `a` to `f`")?;
         (self.reads, self.scans) = match keyword {
             "a" | "f" => (500_000, 0),
             "b" | "d" => (950_000, 0),
@@ -155,7 +155,7 @@ impl EngineWorkload {
             _ => return reader.fail_not_one_of(keyword, &["a", "b", "c", "d", "e", "f"]),
         };
         self.distribution =
-            if keyword == "d" { KeyDistribution::Latest(990) } else { KeyDistribution::Zipf(990) };
+            if keyword == "d" { KeyDistribution::Latest(YCSB_ZIPF_EXPONENT) } else { KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT) };
         (self.deletes, self.scan_length, self.ycsb) = (0, 100, keyword.bytes().next());
         Ok(())
     }
@@ -202,6 +202,7 @@ impl EngineWorkload {
             (falls_in(self.reads), falls_in(self.scans), falls_in(self.deletes));
         let number = match self.distribution {
             KeyDistribution::Sequential => op_index % u64::from(self.keys.max(1)),
+            // All workers share one insert counter, so they sample as client 0 of 1.
             _ => keys.sample(OpKind::Get, rng, inserted.into(), (0, 1)),
         };
         let key = number as Key;

@@ -13,63 +13,63 @@ pub enum Bug {
 pub const BUGS: &[(Bug, &str, &str)] = &[
     (
         Bug::Engine(isolation::Bug::BlindDeletes),
-        "blind-deletes",
-        "who changes a row does not notice that somebody has deleted it since the snapshot",
+        "ignore-delete-conflicts",
+        "write-conflict detection ignores concurrent deletes",
     ),
     (
         Bug::Engine(isolation::Bug::LateSnapshot),
-        "late-snapshot",
-        "a snapshot is taken for each statement, whatever the level promises",
+        "statement-snapshots",
+        "every statement takes a new snapshot, regardless of the isolation level",
     ),
     (
         Bug::Engine(isolation::Bug::EarlyGc),
-        "early-collect",
-        "old versions are thrown away while a snapshot still shows them",
+        "early-gc",
+        "garbage collection removes versions that are still visible to a snapshot",
     ),
     (
         Bug::Engine(isolation::Bug::UntrackedSearches),
-        "untracked-searches",
-        "serializable transactions follow reads of rows by name, and no searches",
+        "no-predicate-locks",
+        "SSI tracks point reads but not predicate reads",
     ),
     (
         Bug::Engine(isolation::Bug::EarlyUnlock),
         "early-unlock",
-        "a row is free as soon as it is written, before its transaction has ended",
+        "write locks are released before the transaction ends",
     ),
     (
         Bug::Engine(isolation::Bug::TwoOracles),
         "two-oracles",
-        "two clocks number the commits, and each hears late of the other one's",
+        "two timestamp oracles order commits, and each sees the other's commits late",
     ),
     (
         Bug::Engine(isolation::Bug::EarlyTimestamp),
         "early-timestamp",
-        "a transaction commits at its own time, though others have read there later",
+        "a writer's timestamp is not pushed past later reads of the rows it writes",
     ),
     (
         Bug::Engine(isolation::Bug::BlindRefresh),
-        "blind-refresh",
-        "a transaction that has to move in time does not look again at what it has read",
+        "skip-read-refresh",
+        "a transaction whose timestamp was pushed commits without refreshing its reads",
     ),
     (
         Bug::Engine(isolation::Bug::TwoCyclesOnly),
-        "near-sighted",
-        "serializable transactions notice two that read each other's rows, and not three in a row",
+        "two-cycles-only",
+        "SSI detects dangerous structures of two transactions but not of three",
     ),
     (
         Bug::Engine(isolation::Bug::ReusedTimestamp),
         "reused-timestamp",
-        "who was refused tries again at its old time, and misses what others have committed since",
+        "a retry reads at the aborted attempt's timestamp and misses later commits",
     ),
     (
         Bug::Engine(isolation::Bug::RowSnapshots),
         "row-snapshots",
-        "a snapshot is taken at the first read of each row, not once for the transaction",
+        "each row is read from its own snapshot, taken at first access",
     ),
     (
         Bug::EarlyCommit,
         "early-commit",
-        "a session is told that its transaction is committed before that is on the disk",
+        "a commit is acknowledged before it is durable",
     ),
 ];
 

@@ -23,6 +23,8 @@ use shardlab_runtime::lab::setup::{Builder, CommonConfig, NoMode, ScenarioActivi
 use shardlab_runtime::lab::{Capabilities, LabInfo};
 use shardlab_sim::Fault;
 
+const HEARTBEATS_PER_ELECTION_TIMEOUT: u64 = 5;
+
 pub(crate) const INFO: LabInfo = LabInfo {
     statements: keywords::STATEMENTS,
     options: keywords::OPTIONS,
@@ -104,7 +106,7 @@ impl Setup for Spec {
         }
         if spec.workload.is_some() && spec.rows.is_empty() {
             return reader
-                .fail(String::from("On which rows do the clients work? Such as: 100 rows = 10"));
+                .fail(String::from("a workload requires rows; add an option such as `100 rows = 10`"));
         }
         // The database is not sharded, so the strategy is unused.
         Ok((
@@ -150,7 +152,7 @@ impl Setup for Spec {
     fn completions(preceding: &[&str]) -> Vec<KeywordDoc> {
         let levels = || level::LEVEL_KEYWORDS.to_vec();
         let products = || level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-        let like = ("like", "whose rules hold: like mysql repeatable-read");
+        let like = ("like", "the database product to emulate: like mysql repeatable-read");
         match preceding {
             [] => levels().into_iter().chain([like]).collect(),
             [name] if name.ends_with(':') => levels().into_iter().chain([like]).collect(),
@@ -163,22 +165,22 @@ impl Setup for Spec {
 
     fn chapters() -> Vec<ReferenceSection> {
         let line = |(keyword, _)| {
-            let of = |product: DatabaseProduct| product.level(keyword).map(|_| product.keyword());
-            let all = level::PRODUCTS.iter().filter_map(|(product, _)| of(*product));
-            let like = all.into_iter().next().unwrap_or_default();
-            format!("database a: like {like} {keyword}, x = 10, y = 20")
+            let mut products = level::PRODUCTS.iter().map(|(product, _)| *product);
+            let product = products.find(|product| product.level(keyword).is_some());
+            let product = product.map_or("", DatabaseProduct::keyword);
+            format!("database a: like {product} {keyword}, x = 10, y = 20")
         };
         let products: Vec<KeywordDoc> = level::PRODUCTS.iter().map(|(_, entry)| *entry).collect();
         Vec::from([
-            ReferenceSection::new("Levels of isolation", level::LEVEL_KEYWORDS, line),
+            ReferenceSection::new("Isolation levels", level::LEVEL_KEYWORDS, line),
             ReferenceSection::new(
-                "What clients of a database do",
+                "Database workloads",
                 workload::WORKLOADS,
                 |(keyword, _)| {
                     format!("database a: like locking, 100 rows = 10, 32 clients {keyword}")
                 },
             ),
-            ReferenceSection::new("Whose rules hold in a database", &products, |(keyword, _)| {
+            ReferenceSection::new("Emulated database products", &products, |(keyword, _)| {
                 format!("database a: like {keyword}, x = 10, y = 20")
             }),
         ])
@@ -231,7 +233,7 @@ impl Setup for Spec {
                 let raft = Rc::new(raft::Config {
                     members,
                     election_timeout: self.election_timeout,
-                    heartbeat_interval: Duration(self.election_timeout.0.0 / 5),
+                    heartbeat_interval: Duration(self.election_timeout.0.0 / HEARTBEATS_PER_ELECTION_TIMEOUT),
                     ..raft::Config::default()
                 });
                 let config = Rc::new(replica::Config { raft, db_config });

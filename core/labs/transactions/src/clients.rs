@@ -33,6 +33,9 @@ const START_JITTER_MICROS: u64 = 2_000;
 /// Exclusive upper bound of a transfer amount.
 const AMOUNT_LIMIT: u64 = 10;
 const MAX_SCAN_ROWS: u64 = 100;
+/// The first attempt ID is the boot time in microseconds, shifted right by this many bits.
+const ATTEMPT_ID_TIME_SHIFT: u32 = 8;
+const MAX_BACKOFF_DOUBLINGS: u32 = 20;
 
 #[derive(Clone, Debug, Default)]
 struct Client {
@@ -43,6 +46,7 @@ struct Client {
     retries: u32,
     /// Start of the first attempt.
     started_at: Time,
+    /// Indexes of the rows to access; only a transfer uses the second.
     rows: [usize; 2],
     txn_kind: TxnKind,
     /// Transfer amount or scan length.
@@ -76,7 +80,7 @@ impl WorkloadClients {
         let TxnWorkload { clients, key_distribution: choice, .. } = config.workload;
         let keys = KeyGenerator::new("", config.rows.len() as u32, choice);
         // Derive attempt IDs from the clock so that they keep increasing across restarts.
-        let first = (ctx.now.0 >> 8) as u32;
+        let first = (ctx.now.0 >> ATTEMPT_ID_TIME_SHIFT) as u32;
         for client in 0..clients {
             let after = Duration(ctx.rng.below(START_JITTER_MICROS));
             ctx.set_timer(Timer::NextTxn(client), after);
@@ -117,7 +121,8 @@ impl WorkloadClients {
     fn begin(&mut self, client_id: u32, ctx: Ctx<'_, '_>) {
         let TxnWorkload { txn_kind, secondary: other, .. } = self.config.workload;
         let txn_kind =
-            other.filter(|(_, share)| ctx.rng.bernoulli(*share)).map_or(txn_kind, |(it, _)| it);
+            other.filter(|(_, share)| ctx.rng.bernoulli(*share)).map_or(txn_kind, |(kind, _)| kind);
+        // All clients share one insert sequence, so they count as client 0 of 1.
         let mut draw =
             || self.keys.sample(OpKind::Get, ctx.rng, self.inserted as u64, (0, 1)) as usize;
         let from = draw();
@@ -128,9 +133,9 @@ impl WorkloadClients {
         let max_amount = if txn_kind == TxnKind::Scan { MAX_SCAN_ROWS } else { AMOUNT_LIMIT - 1 };
         let amount = 1 + ctx.rng.below(max_amount) as i64;
         if let Some(client) = self.clients.get_mut(client_id as usize) {
-            let (started_at, ctx) = (ctx.now, client.attempt.wrapping_add(1));
+            let (started_at, attempt) = (ctx.now, client.attempt.wrapping_add(1));
             *client = Client {
-                attempt: ctx,
+                attempt,
                 started_at,
                 rows: [from, to],
                 txn_kind,
@@ -154,8 +159,8 @@ impl WorkloadClients {
             self.inserted += usize::from(client.txn_kind == TxnKind::Insert);
         }
         let row = |at: usize| {
-            let at = client.rows[at];
-            rows.get(at).cloned().unwrap_or_else(|| format!("r{}", at + 1).into())
+            let index = client.rows[at];
+            rows.get(index).cloned().unwrap_or_else(|| format!("r{}", index + 1).into())
         };
         let read = |at: usize| WorkloadOp::Read(row(at), for_update);
         let write = |at: usize, change| WorkloadOp::Write(row(at), change);
@@ -208,7 +213,7 @@ impl WorkloadClients {
                 client.step += 1;
                 self.send(client_id, ctx);
             }
-            WorkloadReply::Ended(end) => self.end(client_id, end, reason.clone(), ctx),
+            WorkloadReply::Ended(outcome) => self.end(client_id, outcome, reason.clone(), ctx),
             WorkloadReply::Redirect(leader) => self.on_redirect(client_id, leader, ctx),
         }
     }
@@ -217,7 +222,7 @@ impl WorkloadClients {
     /// duplicate may have succeeded.
     fn on_redirect(&mut self, client_id: u32, leader: Option<NodeId>, ctx: Ctx<'_, '_>) {
         let databases = &self.config.databases;
-        let index = leader.and_then(|it| databases.iter().position(|at| *at == it));
+        let index = leader.and_then(|leader| databases.iter().position(|node| *node == leader));
         self.target = index.unwrap_or((self.target + 1) % databases.len().max(1));
         if self.clients[client_id as usize].step == 0 {
             // No transaction has begun, so this is not an abort. Without a leader, wait for the
@@ -274,7 +279,7 @@ impl WorkloadClients {
             return;
         }
         let (low, high) = self.config.workload.backoff;
-        let bound = (low.0 << client.retries.min(20)).min(high.0);
+        let bound = (low.0 << client.retries.min(MAX_BACKOFF_DOUBLINGS)).min(high.0);
         client.retries += 1;
         client.attempt = client.attempt.wrapping_add(1);
         client.step = 0;

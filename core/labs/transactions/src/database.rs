@@ -465,7 +465,7 @@ impl Database {
         let name = session.name.clone();
         let undone = (!undone.is_empty())
             .then(|| SavepointRollback { session: name.clone(), versions: undone });
-        let undone = undone.map(|undone| DatabaseEvent::RolledBack(Rc::new(undone)));
+        let undone = undone.map(|rollback| DatabaseEvent::RolledBack(Rc::new(rollback)));
         let written = match (transaction, &result) {
             (Some(id), StepResult::Ended(true)) => self.engine.write_set(id),
             _ => Vec::new(),

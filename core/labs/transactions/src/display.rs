@@ -18,6 +18,9 @@ use shardlab_base::{NodeId, NodeTable};
 use shardlab_isolation::Assignment;
 use shardlab_raft as raft;
 
+/// Larger write sets are shown as a row count.
+const MAX_LISTED_WRITES: usize = 8;
+
 #[must_use]
 pub fn message(message: &Message, nodes: &NodeTable) -> String {
     match message {
@@ -33,7 +36,7 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
                 WorkloadOp::Scan(row, count) => {
                     format!("read {} from {row}", pluralize(*count, "row"))
                 }
-                WorkloadOp::Min => String::from("read the least value"),
+                WorkloadOp::Min => String::from("read the minimum value"),
                 WorkloadOp::Insert(row, value) => format!("insert {row} = {value}"),
                 WorkloadOp::Commit(_) => String::from("commit"),
             };
@@ -45,9 +48,9 @@ pub fn message(message: &Message, nodes: &NodeTable) -> String {
         }
         Message::Raft(message) => raft::display::message(message),
         Message::Step(request) => format!("{}: {}", request.session, request.step.text()),
-        Message::StepAck(session, _) => format!("to {session}: done"),
-        Message::Redirect(Some(leader)) => format!("{} leads", nodes.name(*leader)),
-        Message::Redirect(None) => String::from("nobody leads that I know of"),
+        Message::StepAck(session, _) => format!("to {session}: step acknowledged"),
+        Message::Redirect(Some(leader)) => format!("the leader is {}", nodes.name(*leader)),
+        Message::Redirect(None) => String::from("no known leader"),
     }
 }
 
@@ -57,27 +60,27 @@ fn reply(reply: WorkloadReply) -> String {
         WorkloadReply::NamedRow(None) => String::from("no such row"),
         WorkloadReply::Done => String::from("done"),
         WorkloadReply::Ended(end) => attempt_outcome(end).into(),
-        WorkloadReply::Redirect(_) => String::from("another machine leads"),
+        WorkloadReply::Redirect(_) => String::from("not the leader"),
     }
 }
 
 fn attempt_outcome(end: TxnAttemptOutcome) -> &'static str {
     match end {
         TxnAttemptOutcome::Committed => "committed",
-        TxnAttemptOutcome::Aborted => "refused",
-        TxnAttemptOutcome::TimedOut => "no answer",
-        TxnAttemptOutcome::Unknown => "unknown whether it is committed",
+        TxnAttemptOutcome::Aborted => "aborted",
+        TxnAttemptOutcome::TimedOut => "timed out",
+        TxnAttemptOutcome::Unknown => "commit outcome unknown",
     }
 }
 
 #[must_use]
 pub fn timer(timer: Timer) -> &'static str {
     match timer {
-        Timer::NextTxn(_) => "a client begins a transaction",
-        Timer::Retry(_) => "a client tries again",
-        Timer::Timeout(_) => "a client has waited too long",
+        Timer::NextTxn(_) => "next client transaction",
+        Timer::Retry(_) => "client retry",
+        Timer::Timeout(_) => "client request timeout",
         Timer::Raft(timer) => raft::display::timer(timer),
-        Timer::ResendSteps => "a step was not answered",
+        Timer::ResendSteps => "step retransmission",
     }
 }
 
@@ -91,7 +94,7 @@ pub fn request(request: &Request) -> String {
 fn format_versions(rows: &[WrittenVersion]) -> String {
     let row = |it: &WrittenVersion| match it.value {
         Some(value) => format!("{} = {value}", it.row),
-        None => format!("no {}", it.row),
+        None => format!("{} (deleted)", it.row),
     };
     rows.iter().map(row).collect::<Vec<_>>().join(", ")
 }
@@ -99,30 +102,31 @@ fn format_versions(rows: &[WrittenVersion]) -> String {
 #[must_use]
 pub fn error(error: &StepError) -> String {
     match error {
-        StepError::ConcurrentUpdate(by) => format!("{by} has changed the row since the snapshot"),
+        StepError::ConcurrentUpdate(by) => format!("could not serialize access due to concurrent update by {by}"),
         StepError::SerializationFailure => {
-            String::from("no order of the transactions would explain what all of them saw")
+            String::from("could not serialize access due to read/write dependencies")
         }
-        StepError::Deadlock => String::from("it waited for whom waits for it"),
-        StepError::DuplicateKey => String::from("there is such a row"),
-        StepError::Locked(by) => format!("{by} holds the row, and it was not to wait"),
-        StepError::NoSavepoint => String::from("there is no such savepoint"),
+        StepError::Deadlock => String::from("deadlock detected"),
+        StepError::DuplicateKey => String::from("duplicate key"),
+        StepError::Locked(by) => format!("could not obtain the row lock held by {by}"),
+        StepError::NoSavepoint => String::from("savepoint does not exist"),
         StepError::Aborted => {
-            String::from("the transaction has failed before, and has to be ended")
+            String::from("current transaction is aborted and must be rolled back")
         }
-        StepError::NoTransaction => String::from("it is in no transaction"),
-        StepError::AlreadyInTransaction => String::from("it is in a transaction already"),
-        StepError::TooManyRows => String::from("there are too many names of rows"),
-        StepError::UnsupportedLevel => String::from("there is no such level in this database"),
-        StepError::Wounded(by) => format!("{by} is older, and needed its lock"),
-        StepError::Died(by) => format!("{by} is older, so it may not wait for it"),
+        StepError::NoTransaction => String::from("no transaction is in progress"),
+        StepError::AlreadyInTransaction => String::from("a transaction is already in progress"),
+        StepError::TooManyRows => String::from("row limit exceeded"),
+        StepError::UnsupportedLevel => String::from("isolation level is not supported by this database"),
+        StepError::Wounded(by) => format!("aborted by wound-wait because older transaction {by} needs its lock"),
+        StepError::Died(by) => format!("aborted by wait-die because older transaction {by} holds the lock"),
         StepError::ReadOnly => String::from("the transaction is read-only"),
-        StepError::NoSnapshot => String::from("that snapshot is too old, or in the future"),
+        StepError::NoSnapshot => String::from("snapshot is too old or in the future"),
         StepError::WrongTimestampKind => {
-            String::from("a time needs \"timestamps hybrid\", a commit \"timestamps oracle\"")
+            String::from("`as of <time>` requires `timestamps hybrid`, and `as of commit` \
+             requires `timestamps oracle`")
         }
         StepError::ConnectionLost => {
-            String::from("the database was off meanwhile: it has to connect anew")
+            String::from("connection lost in a restart or failover")
         }
     }
 }
@@ -132,34 +136,34 @@ pub fn error(error: &StepError) -> String {
 pub fn describe_outcome(outcome: &StepOutcome) -> String {
     match &outcome.result {
         StepResult::Begun => match outcome.begin_level {
-            Some(level) => format!("begins, {}", level::name(level).1),
+            Some(level) => format!("begins a {} transaction", level::name(level).1),
             None => String::from("begins"),
         },
-        StepResult::Rows(rows) if rows.is_empty() => String::from("finds no row"),
+        StepResult::Rows(rows) if rows.is_empty() => String::from("reads no rows"),
         StepResult::Rows(rows) => {
             let rows = rows.iter().map(|row| format!("{} = {}", row.name, row.value));
             format!("reads {}", rows.collect::<Vec<_>>().join(", "))
         }
-        StepResult::Changed(0) => String::from("changes no row"),
-        StepResult::Changed(_) if outcome.writes.len() <= 8 => {
+        StepResult::Changed(0) => String::from("writes no rows"),
+        StepResult::Changed(_) if outcome.writes.len() <= MAX_LISTED_WRITES => {
             format!("writes {}", format_versions(&outcome.writes))
         }
         StepResult::Changed(count) => format!("writes {}", pluralize(*count, "row")),
-        StepResult::Blocked(other) => format!("waits for {other}, to {}", outcome.step.text()),
+        StepResult::Blocked(other) => format!("is blocked by {other} at \"{}\"", outcome.step.text()),
         StepResult::Failed(reason) => match &outcome.conflict.text {
             Some(conflict) => format!("fails: {}; {conflict}", error(reason)),
             None => format!("fails: {}", error(reason)),
         },
         StepResult::Savepoint => match &outcome.step {
             SessionStep::Savepoint(name) => format!("sets savepoint {name}"),
-            SessionStep::RollbackTo(name) => format!("goes back to savepoint {name}"),
-            step => format!("does: {}", step.text()),
+            SessionStep::RollbackTo(name) => format!("rolls back to savepoint {name}"),
+            step => format!("executes \"{}\"", step.text()),
         },
         StepResult::Ended(true) => String::from("commits"),
         StepResult::Ended(false) if outcome.step == SessionStep::Commit => {
-            String::from("cannot commit: its transaction had failed")
+            String::from("cannot commit its failed transaction and rolls back")
         }
-        StepResult::Ended(false) => String::from("takes back what it did"),
+        StepResult::Ended(false) => String::from("rolls back"),
     }
 }
 
@@ -169,7 +173,7 @@ fn kind(outcome: &StepOutcome) -> &'static str {
         StepResult::Rows(_) => "read",
         StepResult::Changed(_) => "wrote",
         StepResult::Blocked(_) => "blocked",
-        StepResult::Savepoint => "marked",
+        StepResult::Savepoint => "savepoint",
         StepResult::Failed(StepError::Aborted) => "failed",
         StepResult::Failed(_) if outcome.aborts_txn => "aborted",
         StepResult::Failed(_) => "failed",
@@ -188,17 +192,17 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
         DatabaseEvent::Opened(rows) if rows.is_empty() => EventDescription::new(
             TimelineLane::Network,
             "opened",
-            String::from("is open, without any row"),
+            String::from("opens the database with no rows"),
         ),
         DatabaseEvent::Opened(rows) if rows.len() > MAX_NAMED_ROWS => EventDescription::new(
             TimelineLane::Network,
             "opened",
-            format!("is open with {}", pluralize(rows.len(), "row")),
+            format!("opens the database with {}", pluralize(rows.len(), "row")),
         ),
         DatabaseEvent::Opened(rows) => EventDescription::new(
             TimelineLane::Network,
             "opened",
-            format!("is open with {}", format_versions(rows)),
+            format!("opens the database with {}", format_versions(rows)),
         ),
         DatabaseEvent::StepExecuted(outcome) => {
             let text = format!("{} {}", outcome.session, describe_outcome(outcome));
@@ -209,40 +213,40 @@ pub fn event(event: &DatabaseEvent, nodes: &NodeTable) -> EventDescription {
                 commit.session_step.as_ref().map_or("a client", |(outcome, _)| &outcome.session);
             EventDescription::new(
                 TimelineLane::Network,
-                "found",
-                format!("finds in its log what {by} has committed"),
+                "commit-recovered",
+                format!("recovers a commit by {by} from the log"),
             )
         }
         DatabaseEvent::WorkloadCommitted(commit) if commit.rows.is_empty() => {
             EventDescription::new(
                 TimelineLane::Network,
-                "kept",
-                String::from("a client commits without a change"),
+                "workload-commit",
+                String::from("a client commits without writes"),
             )
         }
         DatabaseEvent::WorkloadCommitted(commit) => {
             let row = |(name, value): &(Arc<str>, Option<i64>)| match value {
                 Some(value) => format!("{name} = {value}"),
-                None => format!("no {name}"),
+                None => format!("{name} (deleted)"),
             };
             let rows = commit.rows.iter().map(row).collect::<Vec<_>>().join(", ");
-            EventDescription::new(TimelineLane::Network, "kept", format!("a client commits {rows}"))
+            EventDescription::new(TimelineLane::Network, "workload-commit", format!("a client commits {rows}"))
         }
         DatabaseEvent::RolledBack(rollback) => {
             let rows =
                 rollback.versions.iter().map(|(row, _)| &**row).collect::<Vec<_>>().join(", ");
-            let text = format!("{} takes back its changes of {rows}", rollback.session);
-            EventDescription::new(TimelineLane::Protocol, "undone", text)
+            let text = format!("{} rolls back its writes to {rows}", rollback.session);
+            EventDescription::new(TimelineLane::Protocol, "savepoint-rollback", text)
         }
         DatabaseEvent::AttemptEnded(attempt) => {
             let TxnAttempt { client, outcome: end, is_retry: retry, conflict: reason, .. } =
                 &**attempt;
-            let retry = if *retry { ", which tried again" } else { "" };
+            let retry = if *retry { " (retry)" } else { "" };
             let mut text = format!("client {}{retry}: {}", client + 1, attempt_outcome(*end));
             if let Some(reason) = reason.text.as_deref() {
                 text.extend(["; ", reason]);
             }
-            EventDescription::new(TimelineLane::Operation, "tried", text)
+            EventDescription::new(TimelineLane::Operation, "attempt-ended", text)
         }
     }
 }

@@ -64,7 +64,7 @@ impl Database {
             self.client_ids.get(&report.other).map(|it| format!("client {}", it + 1).into());
         let (other, row) =
             (client.unwrap_or_else(|| self.owner_name(report.other)), self.row_name(report.key));
-        let text = Some(format!("its \"{own}\" met {other}'s \"{theirs}\" on {row}").into());
+        let text = Some(format!("its \"{own}\" conflicts with {other}'s \"{theirs}\" on {row}").into());
         let cycle = report
             .cycle
             .iter()
@@ -172,7 +172,7 @@ pub fn explain_reads(db: &DatabaseView, index: usize) -> Vec<String> {
         let newer = || chain.versions[at + 1..].iter().rev().filter(|it| it.from <= now);
         let skipped = newer().find(|it| is_committed(it)).map(|it| {
             match it.resolved_at.is_some_and(|settled| settled > index as u32) {
-                true => (it, "was committed while it waited"),
+                true => (it, "was committed while the read was blocked"),
                 false => (it, "is newer than its snapshot"),
             }
         });
@@ -200,7 +200,10 @@ pub type Witness = (usize, Option<i64>);
 pub fn witnesses(db: &DatabaseView, link: &DependencyEdge) -> Option<[Witness; 2]> {
     let row = db.rows.iter().position(|row| *row.name == link.key)?;
     let chain = &db.rows[row];
-    let version = |of: &[(usize, usize)]| of.iter().find(|(of, _)| *of == row).map(|(_, at)| *at);
+    let version = |positions: &[(usize, usize)]| {
+        positions.iter().find(|(row_index, _)| *row_index == row).map(|(_, index)| *index)
+    };
+    // `None` if the step did not access the row; `Some(None)` if it found the row absent.
     let touched = |step: &SessionStepView, writes: bool| {
         if writes {
             return version(&step.writes).filter(|_| step.step != SessionStep::Commit).map(Some);

@@ -21,7 +21,7 @@ use shardlab_runtime::lab::{ClusterView, LabView};
 
 fn format_rows<'r>(rows: impl Iterator<Item = (&'r Arc<str>, i64)>) -> String {
     let rows: Vec<String> = rows.map(|(name, value)| format!("{name} = {value}")).collect();
-    if rows.is_empty() { String::from("no row") } else { rows.join(", ") }
+    if rows.is_empty() { String::from("no rows") } else { rows.join(", ") }
 }
 
 /// A node's state as label-value pairs.
@@ -43,19 +43,19 @@ pub fn describe_state(process: &Process, _: &NodeTable) -> Vec<(String, String)>
         }
         Process::Terminals(terminals) => {
             let waiting = terminals.pending_steps().to_string();
-            return Vec::from([(String::from("Steps that wait for an answer"), waiting)]);
+            return Vec::from([(String::from("Unacknowledged steps"), waiting)]);
         }
         Process::Clients(clients) => {
             let waiting = clients.waiting().to_string();
-            return Vec::from([(String::from("Clients that wait for an answer"), waiting)]);
+            return Vec::from([(String::from("Clients awaiting a response"), waiting)]);
         }
     };
     lines.push((String::from("Committed"), format_rows(process.rows())));
     for (name, is_open, blocked_step) in process.sessions() {
         let activity = match blocked_step {
-            Some(step) => format!("waits, to {}", step.text()),
-            None if is_open => String::from("is in a transaction"),
-            None => String::from("is in no transaction"),
+            Some(step) => format!("blocked at \"{}\"", step.text()),
+            None if is_open => String::from("idle in transaction"),
+            None => String::from("idle"),
         };
         lines.push((String::from(&**name), activity));
     }
@@ -69,7 +69,7 @@ pub fn describe_disk(config: &Config, durable: &DatabaseDisk) -> Option<String> 
         Config::Database(_) => {
             Some(format_rows(durable.rows.iter().map(|(name, value)| (name, *value))))
         }
-        Config::Replica(_) => Some(format!("a log up to entry {}", durable.log.log.last().index.0)),
+        Config::Replica(_) => Some(format!("Raft log up to index {}", durable.log.log.last().index.0)),
         Config::Clients(_) | Config::Terminals(_) => None,
     }
 }

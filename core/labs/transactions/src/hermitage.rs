@@ -11,7 +11,8 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_isolation::IsolationLevel;
 
-/// The columns of the table.
+/// The columns of the table: Adya's G phenomena, observed transaction vanishes (OTV),
+/// predicate-many-preceders (PMP) and lost update (P4).
 pub const ANOMALIES: [&str; 10] =
     ["G0", "G1a", "G1b", "G1c", "OTV", "PMP", "P4", "G-single", "G2-item", "G2"];
 
@@ -100,12 +101,13 @@ impl Prevented {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HermitageCell {
     pub mark: Prevented,
+    /// The symbol in Hermitage's published table, if it covers this level.
     pub published: Option<&'static str>,
     /// The scenario that demonstrates the result.
     pub text: String,
 }
 
-/// Computes a cell; `run` plays a scenario to its end.
+/// Computes a cell; `run` runs a scenario to completion.
 pub fn cell(
     level: IsolationLevel,
     column: usize,
@@ -168,7 +170,9 @@ pub fn published(level: IsolationLevel, column: usize) -> Option<&'static str> {
 /// Why a cell is known to differ from the published one.
 #[must_use]
 pub fn known_difference(level: IsolationLevel, anomaly: &str) -> Option<&'static str> {
-    (level == IsolationLevel::OracleSerializable && anomaly == "G2").then_some("Oracle has refused a write of a row that nobody had changed, probably because it tracks changes by the block; there are no blocks here")
+    (level == IsolationLevel::OracleSerializable && anomaly == "G2").then_some("Oracle rejected \
+     a write to an unmodified row, probably because it detects conflicts per block; this model \
+     has no blocks")
 }
 
 /// Observed transaction vanishes (OTV): a reader saw one write of a transaction and later missed

@@ -72,6 +72,7 @@ pub struct History {
     pub lost_rows: Vec<Arc<str>>,
     /// Epoch and version index of each row that was already deleted when that epoch began.
     tombstones: Vec<(u32, usize)>,
+    /// Number of times the database has been opened: at boot, restart or failover.
     pub open_count: u32,
     /// Each opening of the database starts an epoch, in which transaction and version IDs restart.
     epoch: u32,

@@ -46,21 +46,22 @@ impl Invariant<Process> for DatabaseInvariant {
     fn vacuous_reason(self, observed: Observed<'_>) -> Option<&'static str> {
         if self.is_recovery() {
             let reason = match observed.metrics.is_down {
-                true => Some("the database has not opened again since it was off"),
+                true => Some("the database has not recovered from its crash"),
                 false => (observed.metrics.history.open_count < 2)
-                    .then_some("the database was never off"),
+                    .then_some("the database never restarted or failed over"),
             };
             return reason.filter(|_| self.holds(observed));
         }
         if observed.metrics.workload.committed > 0 {
             if INVARIANTS[self.0].0 == STRICT_SERIALIZABLE && self.holds(observed) {
                 return Some(
-                    "real time is judged of sessions, not of clients that work by themselves",
+                    "real-time order is checked only for scripted sessions, not for workload \
+                     clients",
                 );
             }
             let is_over_budget = observed.metrics.checker.is_over_budget() && self.holds(observed);
             return is_over_budget
-                .then_some("more transactions met than the judge looks at: see drift");
+                .then_some("the online checker exhausted its budget; use `drift` to detect lost updates");
         }
         let all = observed.metrics.history.transactions.iter();
         let committed = all.filter(|it| it.status == TransactionStatus::Committed);

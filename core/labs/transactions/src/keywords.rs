@@ -4,22 +4,22 @@ use shardlab_base::text::KeywordDoc;
 
 /// Keywords that declare a cluster.
 pub const STATEMENTS: &[KeywordDoc] =
-    &[("database", "rows on one machine, and sessions that work on them in transactions")];
+    &[("database", "a transactional database that runs scripted sessions or a generated workload")];
 
 pub const OPTIONS: &[KeywordDoc] = &[
-    ("rows", "so many rows, each with the same value: 100 rows = 10"),
+    ("rows", "the number of generated rows and their initial value: 100 rows = 10"),
     (
         "replicas",
-        "so many machines hold it, and a majority must have what is committed: 3 replicas",
+        "the number of Raft replicas; commits require a majority: 3 replicas",
     ),
-    ("election", "how long each of these waits for one that leads, on slow links: election 1s..2s"),
-    ("clients", "clients that do one transaction after the other: 32 clients increment"),
-    ("deadlocks", "detect them, or prevent them by wound-wait or wait-die: deadlocks wound-wait"),
-    ("timestamps", "from an oracle, or from a hybrid logical clock: timestamps hybrid"),
-    ("zipf", "the first rows are asked for most: zipf 0.99"),
+    ("election", "the Raft election timeout range; raise it on slow links: election 1s..2s"),
+    ("clients", "closed-loop clients and their workload: 32 clients increment"),
+    ("deadlocks", "the deadlock policy (detect, wound-wait or wait-die): deadlocks wound-wait"),
+    ("timestamps", "the timestamp source (an oracle or a hybrid logical clock): timestamps hybrid"),
+    ("zipf", "the Zipf exponent that skews access toward the first rows: zipf 0.99"),
     (
         "backoff",
-        "who was refused pauses, up to this at first, and up to that in the end: backoff 1ms..50ms",
+        "the initial and maximum retry backoff after an abort: backoff 1ms..50ms",
     ),
 ];
 
@@ -28,49 +28,50 @@ pub const EXAMPLES: &[KeywordDoc] = &[("database", "database a: repeatable-read,
 pub const COMMANDS: &[KeywordDoc] = &[
     (
         "begin",
-        "a session begins a transaction at a level of its own, read only, deferrable, or as of a commit or time: t1: begin serializable",
+        "begins a transaction, optionally with an isolation level, read only, deferrable, or as \
+         of a commit or time: t1: begin serializable",
     ),
-    ("read", "a session reads rows, and may lock them: t1: read x y"),
-    ("write", "a session changes rows that are there: t1: write x = x + 5"),
-    ("insert", "a session adds a row: t1: insert z = 30"),
-    ("remove", "a session deletes rows: t1: remove where value = 20"),
-    ("commit", "a session ends its transaction and keeps what it did: t1: commit"),
-    ("abort", "a session ends its transaction and takes back what it did: t1: abort"),
-    ("savepoint", "a session sets a point to which it can go back: t1: savepoint a"),
-    ("rollback", "a session takes back what it did since a savepoint, or all: t1: rollback to a"),
-    ("release", "a session forgets a savepoint and keeps what it did since: t1: release a"),
+    ("read", "reads rows, optionally locking them for update: t1: read x y"),
+    ("write", "updates existing rows: t1: write x = x + 5"),
+    ("insert", "inserts a row: t1: insert z = 30"),
+    ("remove", "deletes rows: t1: remove where value = 20"),
+    ("commit", "commits the session's transaction: t1: commit"),
+    ("abort", "rolls back the session's transaction: t1: abort"),
+    ("savepoint", "sets a savepoint: t1: savepoint a"),
+    ("rollback", "rolls back to a savepoint, or the whole transaction: t1: rollback to a"),
+    ("release", "releases a savepoint and keeps the work done since: t1: release a"),
 ];
 
 /// Events that `when` can wait for.
 pub const EVENTS: &[KeywordDoc] = &[
-    ("blocked", "a session waits for the end of another one's transaction"),
+    ("blocked", "a statement blocked on another transaction"),
     ("committed", "a transaction was committed"),
-    ("aborted", "a transaction ended, and nothing of it was kept"),
+    ("aborted", "a transaction was aborted"),
 ];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("commits", "transactions that were committed, of all or of one session"),
-    ("aborts", "transactions of which nothing was kept, of all or of one session"),
-    ("refusals", "transactions that the database ended by itself, of all or of one session"),
-    ("blocks", "statements that had to wait for another transaction, of all or of one session"),
-    ("anomalies", "kinds of what no order of the transactions explains"),
-    ("total", "what all committed rows hold together: it stays the same where money is only moved"),
+    ("commits", "committed transactions, in total or for one session"),
+    ("aborts", "aborted transactions, in total or for one session"),
+    ("forced-aborts", "transactions aborted by the database, in total or for one session"),
+    ("lock-waits", "statements that blocked on another transaction, in total or for one session"),
+    ("anomalies", "distinct kinds of isolation anomaly in the history"),
+    ("total", "the sum of all committed row values, which transfers should preserve"),
     (
         "drift",
-        "how far the sum of all rows is from what the clients' transactions make together: updates that got lost",
+        "the difference between the actual and expected sum of all rows; reveals lost updates",
     ),
     (
         "abort-rate",
-        "the share of the clients' tries that were refused, or given up before their commit",
+        "the fraction of client attempts that aborted, or timed out before commit",
     ),
-    ("unknown-commits", "commits that a client asked for without learning whether they happened"),
+    ("unknown-commits", "commit requests whose outcome the client never learned"),
     (
         "tracked-reads",
-        "reads that the database has tracked to keep its clients serializable by SSI",
+        "reads tracked by serializable snapshot isolation (SSI) during the workload",
     ),
-    ("wasted", "the share of the clients' statements that such tries had asked for"),
-    ("value", "what a row holds: value(x)"),
-    ("seen", "what a session saw last of a row: seen(t1.x)"),
+    ("wasted", "the fraction of client statements spent on aborted or timed-out attempts"),
+    ("value", "the committed value of a row: value(x)"),
+    ("last-read", "the value that a session last read from a row: last-read(t1.x)"),
 ];
 
 /// Generic client metrics that workloads also report.
@@ -82,24 +83,24 @@ pub const RECOVERED: &str = "recovered";
 pub const STRICT_SERIALIZABLE: &str = "strict-serializable";
 
 pub const INVARIANTS: &[KeywordDoc] = &[
-    ("read-uncommitted", "transactions replace each other's writes in one order"),
-    ("read-committed", "nobody saw what was taken back, or was not through"),
-    ("cursor-stability", "beside that, no update was lost"),
-    ("monotonic-view", "read committed, and no statement missed what an earlier one had seen"),
-    ("monotonic-snapshot-read", "beside that, each statement read one snapshot"),
+    ("read-uncommitted", "no dirty writes (G0)"),
+    ("read-committed", "no dirty writes, aborted or intermediate reads, or circular information flow (G0, G1)"),
+    ("cursor-stability", "read committed, and no lost updates"),
+    ("monotonic-view", "read committed, and no statement misses a transaction that an earlier statement observed"),
+    ("monotonic-snapshot-read", "monotonic view, and each statement reads from a single snapshot"),
     (
         "consistent-view",
-        "no update was lost, and nobody saw one part of a transaction and missed another",
+        "no lost updates, and no transaction observes only part of another (G-single)",
     ),
-    (RECOVERED, "what was committed is there after the database was off"),
-    ("snapshot-isolation", "beside that, all saw writes in one order"),
+    (RECOVERED, "committed writes survive a restart or failover"),
+    ("snapshot-isolation", "consistent view, and all transactions observe commits in the same order"),
     (
         "serializable",
-        "some order of the transactions, one after the other, explains all that they saw",
+        "the history is equivalent to a serial execution of its committed transactions",
     ),
     (
         STRICT_SERIALIZABLE,
-        "beside that, a transaction comes after all that had committed before it began",
+        "serializable, in an order that respects real time",
     ),
 ];
 

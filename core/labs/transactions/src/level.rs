@@ -1,6 +1,5 @@
 //! The isolation levels that a scenario can name, by database product.
 
-use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::reader::{ParseResult, Reader};
@@ -36,39 +35,39 @@ pub enum DatabaseProduct {
 pub const PRODUCTS: &[(DatabaseProduct, KeywordDoc)] = &[
     (
         DatabaseProduct::Postgres,
-        ("postgres", "the rules of PostgreSQL, which hold if nothing is said"),
+        ("postgres", "PostgreSQL (the default)"),
     ),
-    (DatabaseProduct::Locking, ("locking", "locks alone, as in the textbook")),
-    (DatabaseProduct::MySql, ("mysql", "the rules of MySQL with InnoDB")),
-    (DatabaseProduct::SqlServer, ("sqlserver", "the rules of Microsoft's SQL Server")),
-    (DatabaseProduct::Oracle, ("oracle", "the rules of Oracle's database")),
-    (DatabaseProduct::TiDb, ("tidb", "the rules of TiDB's pessimistic transactions")),
+    (DatabaseProduct::Locking, ("locking", "textbook two-phase locking")),
+    (DatabaseProduct::MySql, ("mysql", "MySQL with InnoDB")),
+    (DatabaseProduct::SqlServer, ("sqlserver", "Microsoft SQL Server")),
+    (DatabaseProduct::Oracle, ("oracle", "Oracle Database")),
+    (DatabaseProduct::TiDb, ("tidb", "TiDB, with pessimistic transactions by default")),
     (
         DatabaseProduct::FoundationDb,
-        ("foundationdb", "nobody waits; who read what others changed is refused"),
+        ("foundationdb", "FoundationDB, which takes no locks and validates reads at commit"),
     ),
     (
         DatabaseProduct::CockroachDb,
-        ("cockroachdb", "the rules of CockroachDB: each transaction has its time"),
+        ("cockroachdb", "CockroachDB, which uses multi-version timestamp ordering"),
     ),
     (
         DatabaseProduct::YugabyteDb,
-        ("yugabytedb", "the rules of YugabyteDB, where who comes second gives up"),
+        ("yugabytedb", "YugabyteDB, which aborts the later of two conflicting transactions"),
     ),
-    (DatabaseProduct::Memgraph, ("memgraph", "the rules of Memgraph, where nobody waits")),
+    (DatabaseProduct::Memgraph, ("memgraph", "Memgraph, which aborts on a write conflict instead of waiting")),
 ];
 
 const READ_UNCOMMITTED: KeywordDoc =
-    ("read-uncommitted", "reads see what nobody has committed yet");
-const READ_COMMITTED: KeywordDoc = ("read-committed", "each statement sees what is committed");
-const REPEATABLE_READ: KeywordDoc = ("repeatable-read", "what was read stays as it was");
-const SERIALIZABLE: KeywordDoc = ("serializable", "as if transactions ran one after the other");
+    ("read-uncommitted", "reads may see uncommitted writes");
+const READ_COMMITTED: KeywordDoc = ("read-committed", "each statement sees only committed writes");
+const REPEATABLE_READ: KeywordDoc = ("repeatable-read", "rereading a row returns the same value");
+const SERIALIZABLE: KeywordDoc = ("serializable", "equivalent to running transactions one at a time");
 const SNAPSHOT: KeywordDoc =
-    ("snapshot", "one snapshot for all, and the first who changes a row wins");
+    ("snapshot", "one snapshot per transaction; the first updater of a row wins");
 const OPTIMISTIC: KeywordDoc =
-    ("optimistic", "nobody waits, and the first who commits a change of a row wins");
+    ("optimistic", "snapshot isolation without locks; the first committer wins");
 const READ_COMMITTED_SNAPSHOT: KeywordDoc =
-    ("read-committed-snapshot", "a snapshot for each read, instead of locks");
+    ("read-committed-snapshot", "read committed with statement snapshots instead of read locks");
 
 /// Each product's levels, weakest first.
 pub const LEVELS: &[(DatabaseProduct, IsolationLevel, KeywordDoc)] = &[
@@ -157,14 +156,15 @@ impl DatabaseProduct {
 /// The product and keyword of a level.
 #[must_use]
 pub fn name(level: IsolationLevel) -> (DatabaseProduct, &'static str) {
-    let known = LEVELS.iter().find(|(_, known, _)| *known == level);
-    known.map_or((DatabaseProduct::Postgres, ""), |(product, _, (keyword, _))| (*product, keyword))
+    let entry = LEVELS.iter().find(|(_, candidate, _)| *candidate == level);
+    entry.map_or((DatabaseProduct::Postgres, ""), |(product, _, (keyword, _))| (*product, keyword))
 }
 
 /// Parses a level keyword. Spaces may replace hyphens: `repeatable read`.
 pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
+    const MAX_LEVEL_WORDS: usize = 3;
     let next: Vec<&str> =
-        reader.line().tokens.iter().skip(reader.position()).take(3).map(|it| it.raw).collect();
+        reader.line().tokens.iter().skip(reader.position()).take(MAX_LEVEL_WORDS).map(|it| it.raw).collect();
     let matches_spaced = |keyword: &str| {
         keyword.split('-').eq(next.iter().copied().take(keyword.split('-').count()))
     };
@@ -178,7 +178,7 @@ pub fn parse(reader: &mut Reader<'_, '_>) -> ParseResult<&'static str> {
         return Ok(keyword);
     }
     match reader.next_token() {
-        Some(token) => reader.unknown("level", token, LEVEL_KEYWORDS),
-        None => reader.fail(String::from("Which level? Such as: serializable")),
+        Some(token) => reader.unknown("isolation level", token, LEVEL_KEYWORDS),
+        None => reader.expected_next("an isolation level such as `serializable`"),
     }
 }

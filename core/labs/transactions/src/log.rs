@@ -9,6 +9,10 @@ use shardlab_base::hash::StableHasher;
 use shardlab_raft::app::App;
 use shardlab_raft::{Index, entry::Payload};
 
+/// Simulated encoded size of a row value or sequence number.
+pub(super) const VALUE_BYTES: u64 = 8;
+const COMMIT_HEADER_BYTES: u64 = 8;
+
 /// The final value of each written row; `None` for a deletion.
 pub type RowWrites = Vec<(Arc<str>, Option<i64>)>;
 
@@ -36,12 +40,12 @@ impl Payload for TableApp {
     type State = Rc<ReplicatedTable>;
 
     fn command_bytes(commit: &Rc<CommitRecord>) -> u64 {
-        8 + commit.rows.iter().map(|(name, _)| name.len() as u64 + 8).sum::<u64>()
+        COMMIT_HEADER_BYTES + commit.rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum::<u64>()
     }
 
     fn state_bytes(table: &Rc<ReplicatedTable>) -> u64 {
         let names = table.rows.keys().chain(table.dedup_table.keys());
-        names.map(|name| name.len() as u64 + 8).sum()
+        names.map(|name| name.len() as u64 + VALUE_BYTES).sum()
     }
 
     fn state_digest(table: &Rc<ReplicatedTable>) -> u64 {

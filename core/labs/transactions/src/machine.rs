@@ -3,7 +3,7 @@
 use super::clients::{self, WorkloadClients};
 use super::database::Database;
 use super::level::DatabaseProduct;
-use super::log::TableApp;
+use super::log::{TableApp, VALUE_BYTES};
 use super::replica::{self, Replica};
 use super::terminals::Terminals;
 use super::{DatabaseEvent, Message, Request, Timer};
@@ -17,6 +17,11 @@ use shardlab_base::{NodeId, Rng};
 use shardlab_isolation::{self as isolation, IsolationLevel};
 use shardlab_raft as raft;
 use shardlab_runtime::client::{NodeEvent, Reply};
+
+// Simulated wire sizes.
+const REQUEST_BYTES: u64 = 48;
+const RESPONSE_BYTES: u64 = 32;
+const CONTROL_MESSAGE_BYTES: u64 = 16;
 
 #[derive(Clone, Debug)]
 pub enum Process {
@@ -74,10 +79,10 @@ pub enum DatabaseWrite {
     Log(raft::Write<TableApp>),
 }
 
-/// Runs one step of an unreplicated database and saves all its commits in a single write.
+/// Runs one step of an unreplicated database and persists all its commits in a single write.
 ///
-/// A second save would wait for the first. A later step could overtake it and then be overwritten
-/// by it.
+/// With separate writes, the second would wait for the first, so a later step's write could reach
+/// the disk in between and be overwritten with older values.
 fn with_group_commit(ctx: &mut Context<'_, Process>, run: impl FnOnce(&mut Context<'_, Process>)) {
     let mut effects = Vec::new();
     let mut inner = Context::new(ctx.id, ctx.now, &mut *ctx.rng, &mut effects);
@@ -191,16 +196,16 @@ impl Machine for Process {
     fn disk_bytes(durable: &DatabaseDisk) -> u64 {
         // An unreplicated database has no log.
         let log = durable.log.replica.map_or(0, |_| durable.log.bytes());
-        log + durable.rows.keys().map(|name| name.len() as u64 + 8).sum::<u64>()
+        log + durable.rows.keys().map(|name| name.len() as u64 + VALUE_BYTES).sum::<u64>()
     }
 
     fn message_bytes(message: &Message) -> u64 {
         match message {
-            Message::Request(_) => 48,
-            Message::Response(_) => 32,
+            Message::Request(_) => REQUEST_BYTES,
+            Message::Response(_) => RESPONSE_BYTES,
             Message::Raft(message) => message.bytes(),
-            Message::Step(_) => 48,
-            Message::StepAck(..) | Message::Redirect(..) => 16,
+            Message::Step(_) => REQUEST_BYTES,
+            Message::StepAck(..) | Message::Redirect(..) => CONTROL_MESSAGE_BYTES,
         }
     }
 
@@ -214,7 +219,7 @@ impl Machine for Process {
     fn write_bytes(write: &DatabaseWrite) -> u64 {
         match write {
             DatabaseWrite::Rows(CommitBatch(rows)) => {
-                rows.iter().map(|(name, _)| name.len() as u64 + 8).sum()
+                rows.iter().map(|(name, _)| name.len() as u64 + VALUE_BYTES).sum()
             }
             DatabaseWrite::Log(write) => write.bytes(),
         }

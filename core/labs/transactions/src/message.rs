@@ -21,13 +21,13 @@ pub enum Message {
     Response(Box<WorkloadResponse>),
     Raft(Rc<raft::Message<TableApp>>),
     Step(Rc<StepRequest>),
-    /// A step completed: session and sequence number.
+    /// Acknowledges a completed step.
     StepAck(Arc<str>, u32),
-    /// Names the leader, if known, to the terminals.
+    /// Names the leader, if known, to the session clients.
     Redirect(Option<NodeId>),
 }
 
-tagged!(Message { 0 Request(a), 1 Response(a), 2 Raft(a), 3 Step(a), 4 StepAck(a, b), 5 Redirect(a) });
+tagged!(Message { 0 Request(a), 1 Response(a), 2 Raft(a), 3 Step(a), 4 StepAck(session, seq), 5 Redirect(a) });
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct StepRequest {
@@ -48,18 +48,25 @@ pub struct WorkloadRequest {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum WorkloadOp {
-    /// Reads a row, with FOR UPDATE if the flag is set.
     Read(Arc<str>, bool),
     Write(Arc<str>, Assignment),
     /// Carries the transaction's intended change to the sum of all rows.
     Commit(i64),
-    /// Start row and row count, in key order.
+    /// Reads consecutive rows in key order.
     Scan(Arc<str>, u32),
+    /// Reads the minimum value of all rows.
     Min,
     Insert(Arc<str>, i64),
 }
 
-tagged!(WorkloadOp { 0 Read(a, b), 1 Write(a, b), 2 Commit(a), 3 Scan(a, b), 4 Min, 5 Insert(a, b) });
+tagged!(WorkloadOp {
+    0 Read(row, for_update),
+    1 Write(row, assignment),
+    2 Commit(expected_delta),
+    3 Scan(start_row, count),
+    4 Min,
+    5 Insert(row, value),
+});
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct WorkloadResponse {
@@ -112,15 +119,15 @@ impl Message {
     pub fn kind(&self) -> &'static str {
         match self {
             Self::Request(_) => "statement",
-            Self::Response(_) => "answer",
+            Self::Response(_) => "response",
             Self::Raft(message) => message.kind(),
             Self::Step(_) => "step",
-            Self::StepAck(..) => "answer",
-            Self::Redirect(..) => "elsewhere",
+            Self::StepAck(..) => "step ack",
+            Self::Redirect(..) => "redirect",
         }
     }
 
-    /// The message's shape in diagrams.
+    /// The class that determines how the message is drawn.
     #[must_use]
     pub fn form(&self) -> MessageClass {
         match self {
@@ -263,18 +270,17 @@ pub struct NamedRow {
 pub enum StepResult {
     Begun,
     Rows(Vec<NamedRow>),
-    /// Number of rows affected.
     Changed(u32),
     /// Waiting for the named session's transaction.
     Blocked(Arc<str>),
     Failed(StepError),
-    /// The transaction committed (true) or rolled back (false).
+    /// The transaction committed or rolled back.
     Ended(bool),
     /// A savepoint was set, rolled back to or released.
     Savepoint,
 }
 
-tagged!(StepResult { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Blocked(a), 4 Failed(a), 5 Ended(a), 6 Savepoint });
+tagged!(StepResult { 0 Begun, 1 Rows(a), 2 Changed(a), 3 Blocked(a), 4 Failed(a), 5 Ended(committed), 6 Savepoint });
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub enum StepError {
@@ -294,12 +300,12 @@ pub enum StepError {
     UnsupportedLevel,
     /// The database restarted or failed over.
     ConnectionLost,
-    /// Wound-wait: the older transaction of that session needed its lock.
+    /// Wound-wait: the named session's older transaction needed a lock that this one held.
     Wounded(Arc<str>),
-    /// Wait-die: it would have had to wait for the older transaction of that session.
+    /// Wait-die: this transaction would have had to wait for the named session's older one.
     Died(Arc<str>),
     ReadOnly,
-    /// The snapshot is below the watermark, or in the future.
+    /// The snapshot is below the GC watermark, or in the future.
     NoSnapshot,
     /// `as of` a time requires hybrid timestamps; `as of commit` requires a timestamp oracle.
     WrongTimestampKind,

@@ -70,7 +70,7 @@ impl DatabaseMetrics {
         Some(match keyword {
             "commits" => ended(TransactionStatus::Committed) + workload_share(committed),
             "aborts" => ended(TransactionStatus::Aborted) + workload_share(aborted + timed_out),
-            "refusals" => {
+            "forced-aborts" => {
                 // Statements of an already aborted transaction do not count again.
                 let already_aborted =
                     |result: &StepResult| matches!(result, StepResult::Failed(StepError::Aborted));
@@ -78,7 +78,7 @@ impl DatabaseMetrics {
                 steps().filter(|step| aborts_txn(&step.outcome)).count() as u64
                     + workload_share(aborted)
             }
-            "blocks" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
+            "lock-waits" => steps().filter(|step| !step.blocked_by.is_empty()).count() as u64,
             _ => return None,
         })
     }
@@ -156,8 +156,8 @@ impl MetricsCollector for DatabaseMetrics {
         self.record_data_loss(seq);
         let verdict = self.checker.merge_into(check_history(&self.history));
         for level in LEVELS {
-            let known = self.violations.iter().any(|(known, _)| *known == level);
-            if verdict.violated_levels.contains(&level) && !known {
+            let is_recorded = self.violations.iter().any(|(violated, _)| *violated == level);
+            if verdict.violated_levels.contains(&level) && !is_recorded {
                 self.violations.push((level, seq));
             }
         }
@@ -196,7 +196,7 @@ impl MetricsCollector for DatabaseMetrics {
 
     fn vacuous_reason(&self, keyword: &str) -> Option<&'static str> {
         let is_timed = matches!(keyword, "latency" | "p50" | "p99") && self.workload.committed == 0;
-        is_timed.then_some("no client has committed anything")
+        is_timed.then_some("no client transaction committed")
     }
 
     fn attempt_outcome(event: &DatabaseEvent) -> Option<AttemptOutcome> {
@@ -219,7 +219,7 @@ impl MetricsCollector for DatabaseMetrics {
     fn evidence(&self, keyword: &str, _: &CommonMetrics) -> Option<u32> {
         match keyword {
             "anomalies" => self.violations.first().map(|(_, seq)| *seq),
-            "commits" | "aborts" | "refusals" | "blocks" | "value" | "seen" | "total" | "drift" => {
+            "commits" | "aborts" | "forced-aborts" | "lock-waits" | "value" | "last-read" | "total" | "drift" => {
                 self.last_seq
             }
             _ => None,
@@ -232,7 +232,7 @@ impl MetricsCollector for DatabaseMetrics {
                 let last = self.history.latest_committed(name)?;
                 self.history.versions[last].value.map(signed_count)
             }
-            "seen" => self.last_read(name).map(signed_count),
+            "last-read" => self.last_read(name).map(signed_count),
             _ => self.count(keyword, Some(name)).map(Number::count),
         }
     }

@@ -47,10 +47,10 @@ impl InterleavingOutcome {
     #[must_use]
     pub fn text(&self) -> String {
         if self.is_clean() {
-            return String::from("all committed, as if one after the other");
+            return String::from("all committed, serializable");
         }
         let mut parts = self.anomalies.clone();
-        for (names, label) in [(&self.aborted, "refused"), (&self.open, "not ended")] {
+        for (names, label) in [(&self.aborted, "aborted"), (&self.open, "still open")] {
             if !names.is_empty() {
                 parts.push(format!("{} {label}", names.join(" and ")));
             }

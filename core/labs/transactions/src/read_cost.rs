@@ -1,4 +1,4 @@
-//! Attributes no message to key-value reads: all client traffic is transactional.
+//! Read-cost attribution. This lab has no key-value reads, so no message counts toward their cost.
 
 use super::{DatabaseEvent, Message, Process};
 use shardlab_runtime::lab::{MessageRole, ReadAttribution};

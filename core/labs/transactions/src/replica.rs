@@ -50,8 +50,15 @@ struct LeaderState {
     last_proposed: Index,
     /// Effects to emit once the given index commits.
     deferred: VecDeque<(Index, Effect<Process>)>,
-    /// Each session's latest step: sender, sequence number and whether it was acknowledged.
-    latest_steps: BTreeMap<Arc<str>, (NodeId, u32, bool)>,
+    latest_steps: BTreeMap<Arc<str>, LatestStep>,
+}
+
+/// The most recent step received from a session.
+#[derive(Clone, Debug)]
+struct LatestStep {
+    sender: NodeId,
+    seq: u32,
+    is_acknowledged: bool,
 }
 
 type Ctx<'t, 'a> = &'t mut Context<'a, Process>;
@@ -175,15 +182,16 @@ impl Replica {
             return ctx.send(from, Message::Redirect(leader));
         };
         let duplicate =
-            leader_state.latest_steps.get(session).filter(|(_, last_seq, _)| last_seq >= seq);
-        if is_committed || duplicate.is_some_and(|(_, _, is_answered)| *is_answered) {
+            leader_state.latest_steps.get(session).filter(|latest| latest.seq >= *seq);
+        if is_committed || duplicate.is_some_and(|latest| latest.is_acknowledged) {
             return ctx.send(from, Message::StepAck(session.clone(), *seq));
         }
         if duplicate.is_some() {
-            // The step is waiting for a lock or for replication.
+            // The step is waiting for a lock or for replication. Confirm that this node is the
+            // leader, so that the client does not try another.
             ctx.send(from, Message::Redirect(Some(ctx.id)));
         } else {
-            leader_state.latest_steps.insert(session.clone(), (from, *seq, false));
+            leader_state.latest_steps.insert(session.clone(), LatestStep { sender: from, seq: *seq, is_acknowledged: false });
             let command = SessionCommand { session: session.clone(), step: step.clone() };
             self.with_database(ctx, |database, ctx| {
                 if *seq == 1 {
@@ -294,16 +302,16 @@ impl LeaderState {
         let Effect::Trace(NodeEvent::Lab(DatabaseEvent::StepExecuted(outcome))) = effect else {
             return None;
         };
-        let (_, seq, _) = self.latest_steps.get(&outcome.session)?;
+        let LatestStep { seq, .. } = self.latest_steps.get(&outcome.session)?;
         (outcome.result == StepResult::Ended(true)).then(|| (outcome.clone(), *seq))
     }
 
     /// Emits an effect, and remembers acknowledgements so that they can be repeated.
     fn emit(&mut self, effect: Effect<Process>, ctx: Ctx<'_, '_>) {
         if let Effect::Send { message: Message::StepAck(session, seq), .. } = &effect
-            && let Some((_, last_seq, is_answered)) = self.latest_steps.get_mut(session)
+            && let Some(latest) = self.latest_steps.get_mut(session)
         {
-            *is_answered = last_seq == seq;
+            latest.is_acknowledged = latest.seq == *seq;
         }
         emit(effect, ctx);
     }
@@ -316,9 +324,9 @@ impl LeaderState {
         if matches!(outcome.result, StepResult::Blocked(_)) {
             return None;
         }
-        let (to, seq, _) = self.latest_steps.get(&outcome.session)?;
+        let LatestStep { sender, seq, .. } = self.latest_steps.get(&outcome.session)?;
         let message = Message::StepAck(outcome.session.clone(), *seq);
-        Some(Effect::Send { to: *to, message })
+        Some(Effect::Send { to: *sender, message })
     }
 }
 

@@ -13,10 +13,15 @@ use shardlab_isolation::{
     Filter, Statement, StatementOutput, StatementStatus, TransactionId, TxnError, WaitPolicy,
 };
 
+/// The client's node and its client ID on that node.
+type ClientKey = (NodeId, u32);
+
+/// Attempt ID and statement index within the attempt.
+type RequestId = (u32, u32);
+
 #[derive(Clone, Debug)]
 pub(super) struct ClientConnection {
-    /// Attempt ID and statement index.
-    last_request: (u32, u32),
+    last_request: RequestId,
     pub(super) txn: Option<TransactionId>,
     /// The first transaction since the last commit. Retries inherit its age.
     first_attempt: Option<TransactionId>,
@@ -27,7 +32,7 @@ impl Database {
         let WorkloadRequest { client, attempt, step, op } = request;
         let client_key = (from, *client);
         let previous = self.clients.get(&client_key).map(|connection| connection.last_request);
-        let is_stale = |(last, _): (u32, u32)| (attempt.wrapping_sub(last) as i32) < 0;
+        let is_stale = |(last, _): RequestId| (attempt.wrapping_sub(last) as i32) < 0;
         if previous.is_some_and(|last| is_stale(last) || last.0 == *attempt && last.1 >= *step) {
             // A duplicate, or part of an abandoned attempt.
             return;
@@ -117,7 +122,7 @@ impl Database {
     /// Sends a statement's result, unless it is blocked.
     pub(super) fn respond(
         &mut self,
-        client_key: (NodeId, u32),
+        client_key: ClientKey,
         id: TransactionId,
         result: StatementStatus,
         ctx: Ctx<'_, '_>,
@@ -165,7 +170,7 @@ impl Database {
     /// Persists a committed transaction, then acknowledges it.
     fn commit(
         &mut self,
-        client_key: (NodeId, u32),
+        client_key: ClientKey,
         id: TransactionId,
         expected_delta: i64,
         ctx: Ctx<'_, '_>,
@@ -211,8 +216,8 @@ impl Database {
 
     fn send_reply(
         &self,
-        client_key: (NodeId, u32),
-        request_id: (u32, u32),
+        client_key: ClientKey,
+        request_id: RequestId,
         reply: WorkloadReply,
         ctx: Ctx<'_, '_>,
     ) {

@@ -4,7 +4,6 @@
 use super::level::{self, DatabaseProduct, PRODUCTS};
 use super::workload::{MAX_CLIENTS, TxnWorkload};
 use alloc::format;
-use alloc::string::String;
 use alloc::sync::Arc;
 use alloc::vec::Vec;
 use shardlab_base::Duration;
@@ -19,6 +18,9 @@ pub const MAX_ROWS: usize = 500;
 pub const MAX_NAMED_ROWS: usize = 64;
 
 const MAX_REPLICAS: u64 = 9;
+/// Maximum length of a row or savepoint name.
+pub(super) const MAX_NAME_BYTES: usize = 24;
+const ELECTION_TIMEOUT_MICROS: core::ops::RangeInclusive<i64> = 10_000..=60_000_000;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spec {
@@ -29,6 +31,7 @@ pub struct Spec {
     pub rows: Vec<(Arc<str>, i64)>,
     pub workload: Option<TxnWorkload>,
     pub replicas: u32,
+    /// Bounds of the randomized Raft election timeout.
     pub election_timeout: (Duration, Duration),
     pub deadlocks: DeadlockPolicy,
     /// Timestamps come from a hybrid logical clock instead of an oracle.
@@ -56,12 +59,12 @@ impl Spec {
     fn parse_isolation(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.accept("like") {
             let Some(token) = reader.next_token() else {
-                return reader.fail(String::from("Like what? Such as: like mysql repeatable-read"));
+                return reader.expected_next("a database product such as `mysql`");
             };
             let name = if token.raw == "postgresql" { "postgres" } else { token.raw };
             let Some((product, _)) = PRODUCTS.iter().find(|(_, (word, _))| *word == name) else {
                 let words: Vec<KeywordDoc> = PRODUCTS.iter().map(|(_, entry)| *entry).collect();
-                return reader.unknown("database", token, &words);
+                return reader.unknown("database product", token, &words);
             };
             (self.product, self.level) = (*product, product.default_level());
             if reader.peek().is_none_or(|next| next.raw == ",") {
@@ -73,7 +76,7 @@ impl Spec {
             Some(level) => self.level = level,
             None => {
                 let product_name = self.product.keyword();
-                return reader.fail(format!("There is no level {word} in {product_name}."));
+                return reader.fail(format!("`{product_name}` does not support isolation level `{word}`"));
             }
         }
         Ok(())
@@ -82,14 +85,14 @@ impl Spec {
     /// Parses `deadlocks wound-wait`, `timestamps hybrid`, or an isolation level.
     fn parse_policy(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.accept("deadlocks") {
-            self.deadlocks = match reader.word("detect, wound-wait or wait-die")? {
+            self.deadlocks = match reader.word("`detect`, `wound-wait` or `wait-die`")? {
                 "detect" => DeadlockPolicy::Detect,
                 "wound-wait" => DeadlockPolicy::WoundWait,
                 "wait-die" => DeadlockPolicy::WaitDie,
                 word => return reader.fail_not_one_of(word, &["detect", "wound-wait", "wait-die"]),
             };
         } else if reader.accept("timestamps") {
-            self.hybrid_clock = match reader.word("oracle or hybrid")? {
+            self.hybrid_clock = match reader.word("`oracle` or `hybrid`")? {
                 "oracle" => false,
                 "hybrid" => true,
                 word => return reader.fail_not_one_of(word, &["oracle", "hybrid"]),
@@ -120,27 +123,25 @@ impl Spec {
         reader.accept("=");
         let value = parse_value(reader)?;
         if self.rows.iter().any(|(other, _)| *other == name) {
-            return reader.fail(format!("There is a row {name} already."));
+            return reader.fail(format!("duplicate row `{name}`"));
         }
         if self.rows.len() == MAX_NAMED_ROWS {
-            return reader.fail(format!("A database has at most {MAX_NAMED_ROWS} rows by name."));
+            return reader.fail(format!("a database can have at most {MAX_NAMED_ROWS} named rows"));
         }
         self.rows.push((name, value));
         Ok(())
     }
 
     fn parse_election_timeout(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
-        let word = reader.word("how long a machine waits, such as 300ms..600ms")?;
+        let word = reader.word("an election timeout range such as `300ms..600ms`")?;
         let span = |amount: Quantity| {
             let is_valid =
-                amount.unit == Unit::Time && (10_000..=60_000_000).contains(&amount.millionths);
+                amount.unit == Unit::Time && ELECTION_TIMEOUT_MICROS.contains(&amount.millionths);
             is_valid.then_some(Duration(amount.millionths as u64))
         };
         let bounds = range(word).and_then(|(low, high)| Some((span(low)?, span(high)?)));
         let Some(bounds) = bounds.filter(|(low, high)| low <= high) else {
-            return reader.fail(format!(
-                "{word} is no range of times from 10ms to 60s, such as 300ms..600ms."
-            ));
+            return reader.expected("a duration range within `10ms..60s`");
         };
         self.election_timeout = bounds;
         Ok(())
@@ -149,30 +150,28 @@ impl Spec {
     /// Parses `100 rows = 10`, `32 clients increment` or `3 replicas`.
     fn parse_counted(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<()> {
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "replica" | "replicas")) {
-            self.replicas = reader.count("a number of replicas", 1, MAX_REPLICAS)? as u32;
+            self.replicas = reader.count("a replica count", 1, MAX_REPLICAS)? as u32;
             reader.next_token();
             return Ok(());
         }
         if reader.peek_second().is_some_and(|token| matches!(token.raw, "client" | "clients")) {
-            let clients = reader.count("a number of clients", 1, MAX_CLIENTS)? as u32;
+            let clients = reader.count("a client count", 1, MAX_CLIENTS)? as u32;
             reader.next_token();
             self.workload = Some(TxnWorkload::parse(clients, reader)?);
             return Ok(());
         }
-        let count = reader.count("a number of rows", 1, MAX_ROWS as u64)? as usize;
+        let count = reader.count("a row count", 1, MAX_ROWS as u64)? as usize;
         if !reader.accept("rows") && !reader.accept("row") {
-            reader.next_token();
-            return reader
-                .fail(String::from("What of? Such as: 100 rows = 10, 32 clients increment"));
+            return reader.expected_next("`rows`, `clients` or `replicas`");
         }
         let value = if reader.accept("=") { parse_value(reader)? } else { 0 };
         if self.rows.len() + count > MAX_ROWS {
-            return reader.fail(format!("A database has at most {MAX_ROWS} rows here."));
+            return reader.fail(format!("a database can have at most {MAX_ROWS} rows"));
         }
         for at in 1..=count {
             let name: Arc<str> = format!("r{at}").into();
             if self.rows.iter().any(|(other, _)| *other == name) {
-                return reader.fail(format!("There is a row {name} already."));
+                return reader.fail(format!("duplicate row `{name}`"));
             }
             self.rows.push((name, value));
         }
@@ -183,13 +182,14 @@ impl Spec {
 const RESERVED_NAMES: [&str; 5] = ["all", "value", "where", "for", "nothing"];
 
 pub fn parse_row_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
-    let name = reader.text("the name of a row, such as x")?;
+    let name = reader.text("a row name")?;
     if RESERVED_NAMES.contains(&name) {
-        return reader.fail(format!("A row cannot be called {name}."));
+        return reader.fail(format!("`{name}` is reserved and cannot be a row name"));
     }
-    if name.is_empty() || name.len() > 24 || name.contains(['.', '(', ')']) {
-        let message = "The name of a row has 1 to 24 letters, and no dots or brackets.";
-        return reader.fail(String::from(message));
+    if name.is_empty() || name.len() > MAX_NAME_BYTES || name.contains(['.', '(', ')']) {
+        return reader.expected(&format!(
+            "a row name of 1 to {MAX_NAME_BYTES} bytes without dots or parentheses"
+        ));
     }
     Ok(name.into())
 }
@@ -198,9 +198,9 @@ pub fn parse_row_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
 const MAX_VALUE: i64 = 1_000_000_000_000;
 
 pub fn parse_value(reader: &mut Reader<'_, '_>) -> ParseResult<i64> {
-    let word = reader.word("a whole number")?;
+    let word = reader.word("an integer")?;
     match word.parse::<i64>() {
         Ok(value) if (-MAX_VALUE..=MAX_VALUE).contains(&value) => Ok(value),
-        _ => reader.fail(format!("{word} is no whole number, such as 10, or it is too large.")),
+        _ => reader.fail(format!("expected an integer within ±{MAX_VALUE}, found `{word}`")),
     }
 }

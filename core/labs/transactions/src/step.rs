@@ -17,7 +17,7 @@
 //! ```
 
 use super::level;
-use super::spec::{parse_row_name, parse_value};
+use super::spec::{MAX_NAME_BYTES, parse_row_name, parse_value};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::sync::Arc;
@@ -56,7 +56,7 @@ tagged!(SnapshotChoice { 0 Now, 1 Deferrable, 2 AtCommit(a), 3 AtTime(a) });
 pub enum SessionStep {
     /// Optionally overrides the isolation level.
     Begin(Option<&'static str>),
-    /// Begins a read-only transaction.
+    /// Begins a read-only transaction, optionally overriding the isolation level.
     ReadOnly(Option<&'static str>, SnapshotChoice),
     /// With a wait policy, reads FOR UPDATE.
     Read(RowPredicate, Option<WaitPolicy>),
@@ -74,7 +74,7 @@ tagged!(SessionStep {
     0 Begin(a),
     1 Read(a, b),
     2 Write(a, b),
-    3 Insert(a, b),
+    3 Insert(row, value),
     4 Remove(a),
     5 Commit,
     6 Abort,
@@ -90,7 +90,7 @@ pub struct SessionCommand {
     pub step: SessionStep,
 }
 
-/// Parses the step that starts with the keyword `word`.
+/// Parses the step that starts with `keyword`.
 pub fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     Ok(match word {
         "begin" => parse_begin(reader)?,
@@ -101,7 +101,7 @@ pub fn parse(word: &str, reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep
         "write" => parse_write(reader)?,
         "insert" => {
             let name = parse_row_name(reader)?;
-            expect_equals(reader, "insert z = 30")?;
+            expect_equals(reader, "`insert z = 30`")?;
             SessionStep::Insert(name, parse_value(reader)?)
         }
         "remove" => SessionStep::Remove(parse_rows(reader)?),
@@ -138,17 +138,17 @@ fn parse_begin(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
     reader.accept("of");
     let snapshot = match reader.accept("commit") {
         true => {
-            SnapshotChoice::AtCommit(reader.count("a number of commits", 0, u32::MAX.into())?)
+            SnapshotChoice::AtCommit(reader.count("a commit count", 0, u32::MAX.into())?)
         }
-        false => SnapshotChoice::AtTime(reader.duration("a time, or a commit: as of commit 2")?.0),
+        false => SnapshotChoice::AtTime(reader.duration("a time or `commit`")?.0),
     };
     Ok(SessionStep::ReadOnly(level, snapshot))
 }
 
 fn parse_savepoint_name(reader: &mut Reader<'_, '_>) -> ParseResult<Arc<str>> {
-    let name = reader.text("the name of a savepoint, such as a")?;
-    if name.is_empty() || name.len() > 24 {
-        return reader.fail(String::from("The name of a savepoint has 1 to 24 letters."));
+    let name = reader.text("a savepoint name")?;
+    if name.is_empty() || name.len() > MAX_NAME_BYTES {
+        return reader.expected(&format!("a savepoint name of 1 to {MAX_NAME_BYTES} bytes"));
     }
     Ok(name.into())
 }
@@ -157,8 +157,7 @@ fn expect_equals(reader: &mut Reader<'_, '_>, example: &str) -> ParseResult<()> 
     if reader.accept("=") {
         return Ok(());
     }
-    reader.next_token();
-    reader.fail(format!("Here should be =, such as: {example}"))
+    reader.expected_next(&format!("`=` (as in {example})"))
 }
 
 /// Parses `x y`, `x, y`, `all`, `where value = 30` or `where value % 3 = 0`.
@@ -179,17 +178,17 @@ fn parse_rows(reader: &mut Reader<'_, '_>) -> ParseResult<RowPredicate> {
 }
 
 fn parse_condition(reader: &mut Reader<'_, '_>) -> ParseResult<RowPredicate> {
-    const EXAMPLE: &str = "where value = 30, or where value % 3 = 0";
+    const EXAMPLE: &str = "`where value = 30` or `where value % 3 = 0`";
     if !reader.accept("value") {
-        reader.next_token();
-        return reader.fail(format!("Rows are looked for by their values: {EXAMPLE}"));
+        return reader.expected_next(&format!("`value` (as in {EXAMPLE})"));
     }
     if reader.accept("%") {
         let divisor = parse_value(reader)?;
         expect_equals(reader, EXAMPLE)?;
         if divisor < 1 || !reader.accept("0") {
             reader.next_token();
-            return reader.fail(format!("One can ask for multiples only: {EXAMPLE}"));
+            let message = "`%` requires a positive divisor and remainder 0, as in `value % 3 = 0`";
+            return reader.fail(String::from(message));
         }
         return Ok(RowPredicate::MultipleOf(divisor));
     }
@@ -202,8 +201,7 @@ fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPoli
         return Ok(None);
     }
     if !reader.accept("update") {
-        reader.next_token();
-        return reader.fail(String::from("For what? Such as: read x for update"));
+        return reader.expected_next("`update`");
     }
     if reader.accept("skip") {
         reader.accept("locked");
@@ -214,7 +212,7 @@ fn parse_lock_clause(reader: &mut Reader<'_, '_>) -> ParseResult<Option<WaitPoli
 
 /// Parses `x = 11`, `x = x + 5`, `value = value + 10` or `value = 12 where value = 10`.
 fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
-    const EXAMPLE: &str = "write x = 11, or write x = x + 5";
+    const EXAMPLE: &str = "`write x = 11` or `write x = x + 5`";
     let all = reader.accept("value");
     let (mut rows, word) = match all {
         true => (RowPredicate::All, Arc::from("value")),
@@ -231,10 +229,7 @@ fn parse_write(reader: &mut Reader<'_, '_>) -> ParseResult<SessionStep> {
             let delta = parse_value(reader)?;
             Assignment::By(if sign == "+" { delta } else { -delta })
         }
-        _ if relative => {
-            reader.next_token();
-            return reader.fail(format!("More or less than before? Such as: {EXAMPLE}"));
-        }
+        _ if relative => return reader.expected_next("`+` or `-`"),
         _ => Assignment::To(parse_value(reader)?),
     };
     if all && reader.accept("where") {

@@ -101,7 +101,7 @@ pub struct IsolationVerdict {
 #[must_use]
 pub fn check_history(history: &History) -> IsolationVerdict {
     let mut symbols = SymbolTable::default();
-    let status = |status| match status {
+    let to_outcome = |status| match status {
         TransactionStatus::Open => isolation::TxnOutcome::Unknown,
         TransactionStatus::Committed => isolation::TxnOutcome::Committed,
         TransactionStatus::Aborted => isolation::TxnOutcome::Aborted,
@@ -111,11 +111,12 @@ pub fn check_history(history: &History) -> IsolationVerdict {
         // Doubling the step indexes places a transaction's end just after its last step.
         call_time: 2 * it.from,
         return_time: it.until.map_or(OPEN, |until| 2 * until + 1),
-        outcome: status(it.status),
+        outcome: to_outcome(it.status),
         accesses: Vec::new(),
         display_id: index,
     });
     let all: Vec<isolation::Transaction> = all.collect();
+    // Maps each symbol back to the row name or the value that it stands for.
     let mut decoded: BTreeMap<Symbol, (Arc<str>, i64)> = BTreeMap::new();
     let mut versions = Vec::new();
     for (number, version) in (0..).zip(&history.versions) {
@@ -180,10 +181,10 @@ fn describe_realtime_cycle(history: &History, anomaly: &Anomaly) -> String {
     let edges = anomaly.links.iter().map(|link| {
         let (from, to, row) = (name(link.from), name(link.to), &link.key);
         match link.kind {
-            DependencyKind::WriteWrite => format!("{to} replaced the {row} of {from}"),
-            DependencyKind::WriteRead => format!("{to} read the {row} of {from}"),
+            DependencyKind::WriteWrite => format!("{to} overwrote {from}'s write to {row}"),
+            DependencyKind::WriteRead => format!("{to} read {from}'s write to {row}"),
             DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => {
-                format!("{from} missed the {row} of {to}")
+                format!("{from} did not see {to}'s write to {row}")
             }
             DependencyKind::Order => format!("{to} began after {from} had committed"),
         }

@@ -1,6 +1,7 @@
 //! Owned, serializable data for the lab's UI.
 //!
-//! Row and session names are `Arc<str>` throughout the lab so that view models can share them and still be `Send`.
+//! Row and session names are `Arc<str>` throughout the lab so that view models can share them and
+//! still be `Send`.
 
 use crate::Process;
 use crate::fact::{self, DatabaseView};

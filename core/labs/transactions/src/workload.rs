@@ -1,7 +1,5 @@
 //! Workload options: `32 clients increment for update, zipf 0.99, backoff 1ms..50ms`.
 
-use alloc::format;
-use alloc::string::String;
 use shardlab_base::Duration;
 use shardlab_base::text::KeywordDoc;
 use shardlab_base::text::quantity::Unit;
@@ -11,6 +9,12 @@ use shardlab_runtime::client::workload::KeyDistribution;
 pub const MAX_CLIENTS: u64 = 500;
 /// Beyond this limit, inserts become updates.
 pub const MAX_INSERTS: usize = 1_500;
+/// YCSB's default Zipf exponent, 0.99.
+const YCSB_ZIPF_THOUSANDTHS: u32 = 990;
+const MAX_ZIPF_THOUSANDTHS: u64 = 5_000;
+const MAX_BACKOFF_MICROS: i64 = 60_000_000;
+/// One percent, in millionths.
+const PERCENT: u32 = 10_000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum TxnKind {
@@ -41,17 +45,18 @@ impl TxnKind {
     }
 }
 
-const INCREMENT: KeywordDoc = ("increment", "read a row, and write one more than was read");
-const ADD: KeywordDoc = ("add", "have the database add one to a row, without reading it before");
+const INCREMENT: KeywordDoc = ("increment", "read a row, then write back its value plus one");
+const ADD: KeywordDoc = ("add", "increment a row in a single update statement");
 const TRANSFER: KeywordDoc =
-    ("transfer", "read two rows, and move an amount from one to the other");
+    ("transfer", "read two rows and move an amount between them");
 
 pub const WORKLOADS: &[KeywordDoc] = &[
     INCREMENT,
     ADD,
     TRANSFER,
-    ("sibench", "half of them look for the least value of all rows, the others add to one row"),
-    ("ycsb", "a workload of YCSB, a to f, each operation as a transaction; a if none is named"),
+    ("sibench", "SIBENCH, where half of the transactions scan for the minimum value and half \
+     update one row"),
+    ("ycsb", "a YCSB workload from a to f (default a), with one transaction per operation"),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,38 +77,37 @@ impl TxnWorkload {
     /// Parses the text after `N clients`.
     pub fn parse(clients: u32, reader: &mut Reader<'_, '_>) -> ParseResult<Self> {
         let Some(token) = reader.next_token() else {
-            return reader.fail(format!("What do they do? Such as: {clients} clients increment"));
+            return reader.expected_next("a workload such as `increment`");
         };
         let mut key_distribution = KeyDistribution::Uniform;
         let (txn_kind, secondary) = match token.raw {
             "increment" => (TxnKind::Increment, None),
             "add" => (TxnKind::Add, None),
             "transfer" => (TxnKind::Transfer, None),
-            "sibench" => (TxnKind::Min, Some((TxnKind::Add, 500_000))),
+            "sibench" => (TxnKind::Min, Some((TxnKind::Add, 50 * PERCENT))),
             "ycsb" => {
                 let is_named = !matches!(reader.peek_text(), "" | "," | "for");
-                let word = if is_named { reader.word("a to f")? } else { "a" };
+                let word = if is_named { reader.word("a YCSB workload from `a` to `f`")? } else { "a" };
                 key_distribution = if word == "d" {
-                    KeyDistribution::Latest(990)
+                    KeyDistribution::Latest(YCSB_ZIPF_THOUSANDTHS)
                 } else {
-                    KeyDistribution::Zipf(990)
+                    KeyDistribution::Zipf(YCSB_ZIPF_THOUSANDTHS)
                 };
                 match word {
-                    "a" => (TxnKind::Read, Some((TxnKind::Add, 500_000))),
-                    "b" => (TxnKind::Read, Some((TxnKind::Add, 50_000))),
+                    "a" => (TxnKind::Read, Some((TxnKind::Add, 50 * PERCENT))),
+                    "b" => (TxnKind::Read, Some((TxnKind::Add, 5 * PERCENT))),
                     "c" => (TxnKind::Read, None),
-                    "d" => (TxnKind::Read, Some((TxnKind::Insert, 50_000))),
-                    "e" => (TxnKind::Scan, Some((TxnKind::Insert, 50_000))),
-                    "f" => (TxnKind::Read, Some((TxnKind::Increment, 500_000))),
+                    "d" => (TxnKind::Read, Some((TxnKind::Insert, 5 * PERCENT))),
+                    "e" => (TxnKind::Scan, Some((TxnKind::Insert, 5 * PERCENT))),
+                    "f" => (TxnKind::Read, Some((TxnKind::Increment, 50 * PERCENT))),
                     _ => return reader.fail_not_one_of(word, &["a", "b", "c", "d", "e", "f"]),
                 }
             }
-            _ => return reader.unknown("work", token, WORKLOADS),
+            _ => return reader.unknown("workload", token, WORKLOADS),
         };
         let for_update = reader.accept("for");
         if for_update && !reader.accept("update") {
-            reader.next_token();
-            return reader.fail(String::from("For what? Such as: increment for update"));
+            return reader.expected_next("`update`");
         }
         let backoff = (Duration::ZERO, Duration::ZERO);
         Ok(Self { clients, txn_kind, secondary, for_update, key_distribution, zipf: None, backoff })
@@ -112,9 +116,9 @@ impl TxnWorkload {
     /// Parses `zipf 0.99` or `backoff 1ms..50ms`. Returns false if neither follows.
     pub fn parse_option(&mut self, reader: &mut Reader<'_, '_>) -> ParseResult<bool> {
         if reader.accept("zipf") {
-            let exponent = reader.amount("an exponent, such as 0.99", Unit::Plain)? / 1_000;
-            if exponent > 5_000 {
-                return reader.fail(String::from("An exponent is at most 5."));
+            let exponent = reader.amount("a Zipf exponent such as `0.99`", Unit::Plain)? / 1_000;
+            if exponent > MAX_ZIPF_THOUSANDTHS {
+                return reader.expected("a Zipf exponent of at most 5");
             }
             self.key_distribution = KeyDistribution::Zipf(exponent as u32);
             self.zipf = Some(exponent as u32);
@@ -123,16 +127,15 @@ impl TxnWorkload {
         if !reader.accept("backoff") {
             return Ok(false);
         }
-        let word = reader.word("how long a client pauses, such as 1ms..50ms")?;
+        let word = reader.word("a backoff range such as `1ms..50ms`")?;
         let span = |amount: shardlab_base::text::quantity::Quantity| {
             let is_valid =
-                amount.unit == Unit::Time && (0..=60_000_000).contains(&amount.millionths);
+                amount.unit == Unit::Time && (0..=MAX_BACKOFF_MICROS).contains(&amount.millionths);
             is_valid.then_some(Duration(amount.millionths as u64))
         };
         let bounds = range(word).and_then(|(low, high)| Some((span(low)?, span(high)?)));
         let Some(backoff) = bounds else {
-            return reader
-                .fail(format!("{word} is no range of times up to 60s, such as 1ms..50ms."));
+            return reader.expected("a duration range within `0s..60s`");
         };
         self.backoff = backoff;
         Ok(true)

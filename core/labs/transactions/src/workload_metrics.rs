@@ -10,14 +10,15 @@ pub struct WorkloadMetrics {
     pub committed: u64,
     /// Attempts aborted by the database.
     pub aborted: u64,
-    /// The latest conflict and the client that it aborted.
+    /// The client most recently aborted by a conflict, and that conflict.
     pub conflict: (u32, ConflictDetail),
     /// Attempts abandoned before commit.
     pub timed_out: u64,
     /// Commits whose outcome the client never learned. Not counted as aborts.
     unknown: u64,
-    /// Reads tracked by SSI before and since the database last opened.
-    tracked_reads: (u64, u64),
+    /// Reads tracked by SSI before the database last opened.
+    tracked_reads_before_open: u64,
+    tracked_reads_since_open: u64,
     retries: u64,
     statements: u64,
     wasted_statements: u64,
@@ -30,11 +31,11 @@ impl WorkloadMetrics {
         let TxnAttempt { client, latency, statements, is_retry, outcome, conflict: reason } =
             match event {
                 DatabaseEvent::Opened(_) => {
-                    self.tracked_reads = (self.tracked_reads.0 + self.tracked_reads.1, 0);
+                    self.tracked_reads_before_open += core::mem::take(&mut self.tracked_reads_since_open);
                     return;
                 }
                 DatabaseEvent::WorkloadCommitted(commit) => {
-                    self.tracked_reads.1 = commit.access_log.tracked_reads;
+                    self.tracked_reads_since_open = commit.access_log.tracked_reads;
                     self.committed += 1;
                     return;
                 }
@@ -100,6 +101,7 @@ pub fn metric<'m>(
     }
     Some(match keyword {
         "throughput" => {
+            // Commits per microsecond, scaled to millionths of a commit per second.
             Number::rate(u128::from(done) * 1_000_000_000_000 / u128::from(now.0.max(1)))
         }
         "latency" => longest(&|metrics| metrics.latency.mean())?,
@@ -109,7 +111,7 @@ pub fn metric<'m>(
         "failed" => Number::count(sum(|metrics| metrics.timed_out + metrics.unknown)),
         "unknown-commits" => Number::count(sum(|metrics| metrics.unknown)),
         "tracked-reads" => {
-            Number::count(sum(|metrics| metrics.tracked_reads.0 + metrics.tracked_reads.1))
+            Number::count(sum(|metrics| metrics.tracked_reads_before_open + metrics.tracked_reads_since_open))
         }
         "abort-rate" => Number::share(fraction_millionths(
             sum(|metrics| metrics.aborted + metrics.timed_out),

@@ -206,6 +206,7 @@ mod tests {
                 };
                 (0..3).map(load).fold(0, u32::max)
             };
+            // Exhaustive search: each base-3 digit of `assignment` is one replica's host.
             let all = (0..3_usize.pow(7))
                 .map(|it| peak_load(&|at| Some(it / 3_usize.pow(at as u32) % 3)));
             let (best, after) = (all.min().unwrap_or(0), balance(&replicas, &hosts));

@@ -88,18 +88,18 @@ pub fn describe_flaw(candidate: &Candidate, requirements: &ShardingRequirements)
             format!(
                 "{} {}",
                 format_hot_values(candidate)?,
-                if has_single_hot_value(candidate) { "is large" } else { "are large" }
+                if has_single_hot_value(candidate) { "is a hot value" } else { "are hot values" }
             )
         }
         Flaw::NeverQueried => {
-            format!("no query gives its exact value, so each asks all {} nodes", requirements.nodes)
+            format!("no query has an equality filter on it, so each fans out to all {} nodes", requirements.nodes)
         }
         Flaw::Skewed => format!("max/mean load is {:.1}", candidate.imbalance),
         Flaw::LowCardinality if candidate.distinct == 1 => {
-            String::from("one value: one node would hold all")
+            String::from("only one distinct value, so one node would hold every row")
         }
         Flaw::LowCardinality => {
-            format!("{} values are too few for {} nodes", candidate.distinct, requirements.nodes)
+            format!("{} distinct values are too few for {} nodes", candidate.distinct, requirements.nodes)
         }
     })
 }
@@ -141,7 +141,7 @@ pub fn advise(
         let severity = |it: &Candidate| Flaw::of(it, requirements).severity();
         // Among low-cardinality keys, balance outranks query locality.
         let unequal =
-            if severity(one) == 2 { (one.imbalance, other.imbalance) } else { (0.0, 0.0) };
+            if severity(one) == Flaw::LowCardinality.severity() { (one.imbalance, other.imbalance) } else { (0.0, 0.0) };
         let busiest = |it: &Candidate| (it.peak_query_share / TIE_TOLERANCE + 0.5) as u32;
         let is_ineligible = |it: &Candidate| !is_eligible(&it.key, &requirements.queries);
         (is_ineligible(one), severity(one))
@@ -169,14 +169,13 @@ fn headline(best: &Candidate, names: &[String], requirements: &ShardingRequireme
     let key = candidate_name(best, names);
     let dedicated = match &best.isolation {
         Some(isolation) if isolation.hot_values.iter().map(|it| it.nodes).sum::<u32>() == 1 => {
-            "a node of its own"
+            "a dedicated node"
         }
-        _ if has_single_hot_value(best) => "nodes of its own",
-        _ => "nodes of their own",
+        _ => "dedicated nodes",
     };
     let headline = match format_hot_values(best) {
         _ if !is_sound(best, requirements) => {
-            format!("No column is a good key. The least bad is {key}.")
+            format!("No column is a good shard key. The best available is {key}.")
         }
         Some(large) => format!("Shard by {key}, and give {large} {dedicated}."),
         None => format!("Shard by {key}."),
@@ -184,7 +183,7 @@ fn headline(best: &Candidate, names: &[String], requirements: &ShardingRequireme
     // Lead with the warning that the workload is a guess.
     match headline.split_at_checked(1) {
         Some((first, rest)) if requirements.guessed => {
-            format!("If the queries are as guessed: {}{rest}", first.to_lowercase())
+            format!("Assuming the guessed query mix: {}{rest}", first.to_lowercase())
         }
         _ => headline,
     }
@@ -200,18 +199,18 @@ fn reasons(
     let mut reasons = Vec::new();
     if let Some(flaw) = describe_flaw(best, requirements).filter(|_| !is_sound(best, requirements))
     {
-        reasons.push(format!("Every column has a flaw. Of this one: {flaw}."));
+        reasons.push(format!("Every candidate has a drawback. For this key: {flaw}."));
     }
     reasons.push(match best.single_node_share {
         _ if requirements.queries.is_empty() => {
-            String::from("Nobody has said how the table is asked.")
+            String::from("No query mix was specified.")
         }
         // Already reported as the flaw.
         0.0 if Flaw::of(best, requirements) == Flaw::NeverQueried => String::new(),
-        0.0 => format!("No query gives it, so each asks all {} nodes.", requirements.nodes),
-        share if share > 0.999 => String::from("Every query is answered by one node."),
+        0.0 => format!("No query filters on this key, so each fans out to all {} nodes.", requirements.nodes),
+        share if share > 0.999 => String::from("Every query is routed to a single node."),
         share => format!(
-            "{} of the queries are answered by one node; the others ask all {}.",
+            "{} of the queries are routed to a single node; the rest fan out to all {}.",
             percent(share),
             requirements.nodes
         ),
@@ -224,14 +223,14 @@ fn reasons(
         next.filter(|_| is_sound(best, requirements) && !requirements.queries.is_empty())
     {
         reasons.push(format!(
-            "The busiest node answers {} of the queries; by {} it would be {}.",
+            "The busiest node serves {} of the queries; sharded by {}, it would serve {}.",
             percent(best.peak_query_share),
             candidate_name(next, names),
             percent(next.peak_query_share)
         ));
     }
     let values = match best.is_unique {
-        true => String::from("Each value is there once."),
+        true => String::from("All values are unique."),
         false => {
             let (value, share) = (&best.top.0, percent(best.top.1));
             format!("The most frequent value, “{value}”, has {share} of the rows.")
@@ -246,7 +245,7 @@ fn reasons(
             (requirements.nodes, requirements.target_nodes, percent(best.moved));
         // A hot value moves as a whole and can dominate the moved share.
         let among = match best.top_moves && best.top.1 > best.moved / 2.0 {
-            true => format!(", those of “{}” among them", best.top.0),
+            true => format!(", including the rows of “{}”", best.top.0),
             false => String::new(),
         };
         reasons.push(format!("From {from} to {to} nodes, {moved} of the rows move{among}."));
@@ -274,14 +273,16 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
             let (value, share, nodes) = (&it.value, percent(it.share), it.nodes);
             steps.push(match second {
                 _ if nodes == 1 => {
-                    format!("“{value}” has {share} of the rows: give it a node of its own.")
+                    format!("“{value}” has {share} of the rows: give it a dedicated node.")
                 }
                 Some(second) => format!(
-                    "“{value}” has {share} of the rows, more than one node should hold: split it by {} over {nodes} nodes of its own.",
+                    "“{value}” has {share} of the rows, too many for one node: split it by {} \
+                     across {nodes} dedicated nodes.",
                     candidate_name(second, names)
                 ),
                 None => format!(
-                    "“{value}” has {share} of the rows, more than one node should hold: split it over {nodes} nodes of its own."
+                    "“{value}” has {share} of the rows, too many for one node: split it across \
+                     {nodes} dedicated nodes."
                 ),
             });
         }
@@ -291,11 +292,13 @@ fn steps(candidates: &[Candidate], best: &Candidate, names: &[String]) -> Vec<St
         ));
     }
     if best.key.by_range {
-        steps.push(String::from("A query for a range counts as asking one node: keep them shorter than what a node holds."));
+        steps.push(String::from("Keep range queries narrower than one shard: this analysis \
+         assumes that each reaches a single node."));
     }
     if best.is_monotonic && !best.key.by_range {
         steps.push(format!(
-            "Hash {}. It grows from row to row: by range, every new row would go to the last node.",
+            "Hash {}. It increases monotonically, so range sharding would send every new row to \
+             the last node.",
             candidate_name(best, names)
         ));
     }
@@ -313,9 +316,9 @@ fn caveats(
     if best.key.by_range {
         // The sample may not be in insertion order.
         let why = if best.is_monotonic {
-            "as the column grows from row to row"
+            "because the column increases monotonically"
         } else {
-            "if the column grows as times do"
+            "if the column increases monotonically, like a timestamp"
         };
         caveats.push(format!(
             "Every new row goes to the last node, {why}. If one node cannot take all writes, hash a column instead."
@@ -339,10 +342,12 @@ fn caveats(
         let break_even = (for_rival + for_best) * spared(best) / (spared(best) + spared(rival));
         let (rival, best) = (candidate_name(rival, names), candidate_name(best, names));
         caveats.push(if for_rival + TIE_TOLERANCE > break_even {
-            format!("{rival} is as good: as many queries give it. Say how the table is asked.")
+            format!("{rival} is as good: about as many queries filter on it. Refine the query \
+             mix to decide.")
         } else {
             format!(
-                "{rival} would be better if queries that give it and not {best} were more than {} of all; now they are {}.",
+                "{rival} would be better if more than {} of queries filtered on it and not on \
+                 {best}; currently {} do.",
                 percent(break_even),
                 percent(for_rival)
             )
@@ -352,7 +357,8 @@ fn caveats(
         best.headroom.filter(|headroom| *headroom > 1.0 && *headroom < MAX_REPORTED_HEADROOM)
     {
         caveats.push(format!(
-            "If “{}” had {headroom:.1} times its rows, its node would hold {MAX_IMBALANCE} times the mean: then give it one of its own.",
+            "If “{}” grew to {headroom:.1} times its current size, its node would hold \
+             {MAX_IMBALANCE} times the mean load; give it a dedicated node at that point.",
             best.top.0,
         ));
     }

@@ -17,11 +17,13 @@ pub const QUERIES: &str = "shop_id 60%, order_id 25%, customer_id 10%, created r
 pub fn table() -> String {
     let mut rng = Rng::derive(0, 1);
     let mut text = String::from("order_id,shop_id,customer_id,country,created\n");
+    // Unix time of 2026-01-01.
     let mut created = 1_767_225_600;
     for order in 1..=ROWS {
         // The minimum of several draws gives mild skew without a dominant shop.
         let shop = (0..2 + order % 4).map(|_| rng.below(SHOPS)).min().unwrap_or_default();
         let customer = rng.below(CUSTOMERS);
+        // The double modulo makes the last country half as common as the others.
         let country = COUNTRIES[(shop % 11 % 6) as usize];
         created += 1 + rng.below(120);
         // Writing to a string cannot fail.

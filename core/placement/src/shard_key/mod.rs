@@ -64,6 +64,7 @@ pub struct Candidate {
     pub moved: f64,
     /// Size of the sampled rows that move.
     pub moved_bytes: u64,
+    /// Whether the most frequent value changes nodes when resizing.
     pub top_moves: bool,
     pub mean_fan_out: f64,
     pub single_node_share: f64,
@@ -83,8 +84,8 @@ pub struct ShardingRequirements {
     pub guessed: bool,
 }
 
-/// Lists each column, each range-queried column, and each pair that a query fully specifies (or all
-/// pairs, up to 120).
+/// Lists the keys to evaluate: a hash of each column, ranges of each range-queried column, and each
+/// column pair that a query fully specifies. With `every_pair`, all pairs are included.
 #[must_use]
 pub fn candidates(columns: usize, queries: &[QueryPattern], every_pair: bool) -> Vec<ShardKey> {
     let columns = columns.min(MAX_COLUMNS);
@@ -138,6 +139,7 @@ pub fn measure(
         }
         HashedKey::new(&text).position
     };
+    // (hash or rank, row index) pairs.
     let mut rows: Vec<(u64, u32)> = match key.by_range {
         true => sample.ranks(*columns.first()?),
         false => {

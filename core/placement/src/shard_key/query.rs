@@ -55,7 +55,7 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
             if !(share > 0.0 && share <= 100.0) {
                 let number = number.trim();
                 return Err(format!(
-                    "“{number}%” is no share: write a number up to 100, such as “70%”."
+                    "expected a share above 0% and at most 100%, found `{number}%`"
                 ));
             }
         }
@@ -67,7 +67,8 @@ pub fn parse_queries(text: &str, names: &[String]) -> Result<Vec<QueryPattern>, 
             let Some(column) = names.iter().position(same) else {
                 let all = names.join(", ");
                 return Err(format!(
-                    "The table has no column “{name}”. It has: {all}. Write a share as a number, such as “{} 80%”, and join columns by “+”.",
+                    "unknown column `{name}`; expected one of: {all}; write a share as in `{} \
+                     80%`, and combine columns with `+`",
                     names.first().map_or("id", String::as_str)
                 ));
             };
@@ -128,7 +129,7 @@ mod tests {
                 })
                 .to_vec())
         );
-        let even = parse_queries("tenant, created", &names()).expect("they are queries");
+        let even = parse_queries("tenant, created", &names()).expect("the query mix should parse");
         assert!(even.iter().all(|query| query.share == 0.5));
         assert_eq!(
             parse_queries("tenant 60, created 20", &names()),
@@ -148,10 +149,10 @@ mod tests {
 
     #[test]
     fn invalid_queries_are_rejected() {
-        let error = |text| parse_queries(text, &names()).expect_err("it is none");
-        assert!(error("region 5%").contains("no column “region”"));
+        let error = |text| parse_queries(text, &names()).expect_err("the query mix should be rejected");
+        assert!(error("region 5%").contains("unknown column `region`"));
         for share in ["tenant 0%", "tenant x%", "tenant NaN%", "tenant 700%", "%"] {
-            assert!(error(share).contains("no share"), "{share}");
+            assert!(error(share).contains("expected a share"), "{share}");
         }
     }
 

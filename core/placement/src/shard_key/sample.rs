@@ -17,6 +17,7 @@ pub const MAX_COLUMNS: usize = 16;
 struct Row {
     number: u64,
     text: Vec<u8>,
+    /// End offset of each cell in `text`.
     ends: Vec<u32>,
 }
 
@@ -41,7 +42,6 @@ impl Row {
 #[derive(Clone, Debug)]
 pub struct TableSample {
     reader: RowReader,
-    /// The names of its columns.
     pub names: Vec<String>,
     rows: Vec<Row>,
     pub total_rows: u64,
@@ -49,8 +49,8 @@ pub struct TableSample {
 }
 
 impl TableSample {
-    /// Creates a sample for a table starting with `first`. The first row is a header unless a cell
-    /// is empty or numeric.
+    /// Creates an empty sample, detecting the CSV format from `first_chunk`. The first row is a
+    /// header unless a cell is empty or numeric.
     #[must_use]
     pub fn new(first: &[u8]) -> Self {
         let (reader, rng) = (RowReader::new(first), Rng::derive(0, 0));
@@ -104,7 +104,7 @@ impl TableSample {
         self.rows.get(row as usize).map_or(0, |row| row.text.len() as u64)
     }
 
-    /// The cells of some columns in each kept row.
+    /// The cells of `columns` in each sampled row.
     pub fn cells<'s>(
         &'s self,
         columns: &'s [usize],
@@ -200,7 +200,7 @@ mod tests {
         let first = sample.cells(&[1]).flatten().filter(|cell| *cell == b"first").count();
         assert!(
             first.abs_diff(MAX_SAMPLE_ROWS / 2) < MAX_SAMPLE_ROWS / 100,
-            "{first} of the first half"
+            "{first} sampled rows are from the first half"
         );
         assert!(sample.is_monotonic(0) && !sample.is_monotonic(1));
     }

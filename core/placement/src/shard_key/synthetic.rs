@@ -30,7 +30,7 @@ enum ColumnKind {
     HighCardinality,
 }
 
-/// A column and its type, in lower case.
+/// A column's name and lowercased SQL type.
 struct Column {
     name: String,
     sql_type: String,
@@ -44,7 +44,8 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
     let (columns, primary) = parse_columns(text);
     let [first, _, ..] = &columns[..] else {
         return Err(String::from(
-            "Write two columns or more, such as “id, tenant_id, created_at”, or a CREATE TABLE.",
+            "expected at least two columns; enter a header such as `id, tenant_id, created_at`, \
+             or a `CREATE TABLE` statement",
         ));
     };
     let unique = match &primary[..] {
@@ -61,6 +62,7 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
             _ => infer_kind(column),
         })
         .collect();
+    // Timestamps are Unix seconds, starting at 2026-01-01.
     let (mut rng, mut csv, mut time) = (Rng::derive(0, 2), Vec::new(), 1_767_225_600);
     push_row(&mut csv, columns.iter().map(|column| column.name.as_str()));
     for row in 1..=ROWS {
@@ -83,12 +85,12 @@ pub fn table(text: &str) -> Result<SyntheticTable, String> {
         .zip(&kinds)
         .map(|(Column { name, .. }, kind)| match kind {
             ColumnKind::Unique => format!("{name} is unique"),
-            ColumnKind::Time => format!("{name} grows"),
+            ColumnKind::Time => format!("{name} is increasing"),
             ColumnKind::LowCardinality => format!("{name} has {LOW_CARDINALITY} values"),
             ColumnKind::Tenant => {
-                format!("{name} has {TENANTS}, none with more than 2 % of the rows")
+                format!("{name} has {TENANTS} values, none with more than 2 % of the rows")
             }
-            ColumnKind::HighCardinality => format!("{name} has about {HIGH_CARDINALITY}"),
+            ColumnKind::HighCardinality => format!("{name} has about {HIGH_CARDINALITY} values"),
         })
         .collect();
     Ok(SyntheticTable { csv, assumptions: format!("Assumed: {}.", assumptions.join("; ")) })
@@ -194,15 +196,15 @@ mod tests {
 
     #[test]
     fn rows_match_reported_assumptions() {
-        let generated = table("id, tenant_id, status, created_at, note").expect("it has columns");
+        let generated = table("id, tenant_id, status, created_at, note").expect("the header should parse");
         assert_eq!(
             generated.assumptions,
-            "Assumed: id is unique; tenant_id has 400, none with more than 2 % of the rows; status has 6 values; \
-             created_at grows; note has about 6000."
+            "Assumed: id is unique; tenant_id has 400 values, none with more than 2 % of the \
+             rows; status has 6 values; created_at is increasing; note has about 6000 values."
         );
         let mut sample = super::super::TableSample::new(&generated.csv);
         sample.read(&generated.csv, true);
-        let queries = super::super::parse_queries("tenant_id", &sample.names).expect("it is there");
+        let queries = super::super::parse_queries("tenant_id", &sample.names).expect("the column should exist");
         let requirements = super::super::ShardingRequirements {
             nodes: 8,
             target_nodes: 9,

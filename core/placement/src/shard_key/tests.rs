@@ -17,7 +17,7 @@ fn orders(rows: u64, hot: u64) -> TableSample {
 }
 
 fn requirements(sample: &TableSample, queries: &str) -> ShardingRequirements {
-    let queries = super::parse_queries(queries, &sample.names).expect("they are queries");
+    let queries = super::parse_queries(queries, &sample.names).expect("the query mix should parse");
     ShardingRequirements { nodes: 8, target_nodes: 9, queries, guessed: false }
 }
 
@@ -31,7 +31,7 @@ fn metrics_match_rows() {
     let sample = orders(50_000, 4);
     let requirements = requirements(&sample, "tenant 70%, order 30%");
     let all = measured(&sample, &requirements);
-    // No query gives two columns, so no pair is a key.
+    // No query filters on two columns, so no pair is a candidate.
     assert_eq!(all.len(), 3);
     let [order, tenant, region] = [&all[0], &all[1], &all[2]];
     assert_eq!((order.distinct, tenant.distinct, region.distinct), (50_000, 998, 3));
@@ -41,7 +41,7 @@ fn metrics_match_rows() {
     assert!((tenant.top.1 - 0.04).abs() < 1e-9, "{:?}", tenant.top);
     assert!((tenant.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9);
     assert!((region.mean_fan_out - 8.0).abs() < 1e-9 && region.single_node_share == 0.0);
-    // A ninth moves, and region's three values may move whole or not at all.
+    // Growing from 8 to 9 nodes moves a ninth of the rows.
     assert!((order.moved - 1.0 / 9.0).abs() < 0.01, "{}", order.moved);
     assert!(order.imbalance < 1.05 && region.imbalance > 2.0);
 }
@@ -58,9 +58,9 @@ fn range_queries_add_range_candidates() {
         (order.mean_fan_out - (0.7 + 0.3 * 8.0)).abs() < 1e-9
             && (all[0].mean_fan_out - 8.0).abs() < 1e-9
     );
-    // No range cuts through a value.
+    // Rows with the same value stay in one range.
     assert!(tenant.imbalance >= 2.0 && tenant.distinct == all[1].distinct, "{tenant:?}");
-    let advice = advise(&all, &sample.names, &requirements).expect("there are rows");
+    let advice = advise(&all, &sample.names, &requirements).expect("the sample has rows");
     assert_eq!(advice.headline, "Shard by ranges of order.");
     assert!(advice.caveats[0].starts_with("Every new row goes to the last node"));
     assert!(!advice.steps.concat().contains("Hash"), "{:?}", advice.steps);
@@ -69,9 +69,9 @@ fn range_queries_add_range_candidates() {
         &ShardKey::ranges(0),
         &ShardingRequirements { target_nodes: 6, ..requirements },
     )
-    .expect("there are rows");
+    .expect("the sample has rows");
     assert!((fewer.moved - 0.25).abs() < 1e-9);
-    // 9 comes before 10.
+    // Ranks are numeric, not lexicographic: 9 sorts before 10.
     let mut ranks = sample.ranks(0);
     ranks.retain(|(rank, at)| *rank != u64::from(*at));
     assert_eq!(ranks, []);
@@ -88,7 +88,7 @@ fn extra_pairs_do_not_change_advice() {
             keys.iter().filter_map(|key| measure(&sample, key, &requirements)).collect();
         assert_eq!(all[3].distinct, 3_000);
         let [of_all, of_few] = [&all, &measured(&sample, &requirements)].map(|candidates| {
-            let advice = advise(candidates, &sample.names, &requirements).expect("there are rows");
+            let advice = advise(candidates, &sample.names, &requirements).expect("the sample has rows");
             (advice.headline, advice.reasons, advice.steps, advice.caveats)
         });
         assert_eq!(of_all, of_few, "{mix}");
@@ -100,10 +100,10 @@ fn unique_column_reports_no_top_value() {
     let sample = orders(3_000, 10);
     let requirements = requirements(&sample, "order");
     let advice = advise(&measured(&sample, &requirements), &sample.names, &requirements)
-        .expect("there are rows");
+        .expect("the sample has rows");
     let reasons = advice.reasons.concat();
     assert!(
-        reasons.contains("Each value is there once.") && !reasons.contains("frequent"),
+        reasons.contains("All values are unique.") && !reasons.contains("frequent"),
         "{reasons}"
     );
 }
@@ -112,7 +112,7 @@ fn unique_column_reports_no_top_value() {
 fn imbalance_matches_direct_count() {
     let sample = orders(3_000, 10);
     let requirements = requirements(&sample, "tenant");
-    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("there are rows");
+    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
     let mut loads = [0_u32; 8];
     for row in 0..3_000_u64 {
         let value = if row % 100 < 10 { 0 } else { 1 + row % 997 };
@@ -135,21 +135,22 @@ fn prefers_most_queried_balanced_key() {
     assert_eq!((key.as_str(), advice.is_sound), ("tenant", true));
     assert!(advice.reasons[0].starts_with("70 % of the queries"), "{:?}", advice.reasons);
     assert!(advice.caveats[0].starts_with("order would be better"), "{:?}", advice.caveats);
-    assert!(advice.caveats[0].contains("more than 49 % of all; now they are 30 %"));
-    assert!(advice.reasons[1].starts_with("The busiest node answers"), "{:?}", advice.reasons);
+    assert!(advice.caveats[0].contains("more than 49 % of queries filtered on it and not on tenant; currently 30 % do"));
+    assert!(advice.reasons[1].starts_with("The busiest node serves"), "{:?}", advice.reasons);
     assert_eq!(chosen("tenant 40%, order 60%", &sample).0, "order");
-    // A tenant with a third of all rows gets nodes of its own: each other query would ask every node.
+    // Isolating a tenant with a third of the rows beats a key that would scatter most queries.
     let (key, hot) = chosen("tenant 90%, order 10%", &orders(50_000, 33));
     assert_eq!(key, "tenant");
-    assert_eq!(hot.headline, "Shard by tenant, and give “t0” nodes of its own.");
-    let split = "“t0” has 33 % of the rows, more than one node should hold: split it by order over 3 nodes of its own.";
+    assert_eq!(hot.headline, "Shard by tenant, and give “t0” dedicated nodes.");
+    let split = "“t0” has 33 % of the rows, too many for one node: split it by order across 3 \
+     dedicated nodes.";
     assert_eq!(hot.steps[0], split);
     let (_, even) = chosen("tenant 50%, order 50%", &sample);
     assert!(even.caveats[0].contains("is as good"), "{:?}", even.caveats);
     let (_, region) = chosen("region", &orders(50_000, 4));
-    assert!(!region.is_sound && region.ranking[0] != 2, "three values are no key for eight nodes");
-    assert!(region.reasons[0].contains("no query gives it"), "{:?}", region.reasons);
-    assert!(region.headline.starts_with("No column is a good key."), "{}", region.headline);
+    assert!(!region.is_sound && region.ranking[0] != 2, "three distinct values are too few for eight nodes");
+    assert!(region.reasons[0].contains("no query has an equality filter on it"), "{:?}", region.reasons);
+    assert!(region.headline.starts_with("No column is a good shard key."), "{}", region.headline);
     assert_eq!(chosen("tenant 90%, order 10%", &orders(50_000, 15)).0, "tenant");
 }
 
@@ -157,9 +158,9 @@ fn prefers_most_queried_balanced_key() {
 fn isolating_hot_value_restores_balance() {
     let sample = orders(50_000, 25);
     let requirements = requirements(&sample, "tenant 80%, order 20%");
-    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("there are rows");
+    let tenant = measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows");
     let isolation =
-        tenant.isolation.expect("a quarter of all rows is more than one node of eight has");
+        tenant.isolation.expect("a value with twice the mean node load should be isolated");
     assert_eq!((isolation.hot_values.len(), isolation.hot_values[0].nodes), (1, 2));
     assert!(
         tenant.imbalance > MAX_IMBALANCE && isolation.imbalance < 1.3,
@@ -171,12 +172,12 @@ fn isolating_hot_value_restores_balance() {
     assert!((tenant.peak_query_share - (0.8 * tenant.imbalance / 8.0 + 0.2)).abs() < 1e-9);
     // Isolation needs a hot value and more than one node.
     assert_eq!(
-        measure(&sample, &ShardKey::hashed(&[0]), &requirements).expect("there are rows").isolation,
+        measure(&sample, &ShardKey::hashed(&[0]), &requirements).expect("the sample has rows").isolation,
         None
     );
     let requirements = ShardingRequirements { nodes: 1, ..requirements };
     assert_eq!(
-        measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("there are rows").isolation,
+        measure(&sample, &ShardKey::hashed(&[1]), &requirements).expect("the sample has rows").isolation,
         None
     );
 }
@@ -187,8 +188,8 @@ fn headline_flags_guessed_queries() {
     let requirements =
         ShardingRequirements { guessed: true, ..requirements(&sample, "tenant 90%, order 10%") };
     let advice = advise(&measured(&sample, &requirements), &sample.names, &requirements)
-        .expect("there are rows");
-    assert_eq!(advice.headline, "If the queries are as guessed: shard by tenant.");
+        .expect("the sample has rows");
+    assert_eq!(advice.headline, "Assuming the guessed query mix: shard by tenant.");
 }
 
 #[test]
@@ -198,7 +199,7 @@ fn headroom_predicts_imbalance() {
     let headroom = |sample: &TableSample| {
         measure(sample, &ShardKey::hashed(&[1]), &requirements)
             .and_then(|tenant| tenant.headroom)
-            .expect("it has a limit")
+            .expect("headroom should be finite")
     };
     let times = headroom(&sample);
     assert!(times > 1.0);

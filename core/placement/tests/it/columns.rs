@@ -29,7 +29,7 @@ proptest! {
         let rest = (0..table.columns.len()).filter(|at| !chosen.contains(at)).collect();
         let groups = vec![chosen, rest];
         let (before, after) = (table.bytes_read(&table.unpartitioned(), &query), table.bytes_read(&groups, &query));
-        prop_assert!(after <= before || table.columns.is_empty(), "{after} after {before}");
+        prop_assert!(after <= before || table.columns.is_empty(), "partitioned: {after} bytes, unpartitioned: {before} bytes");
         prop_assert_eq!(table.mean_bytes_read(&groups, &[query]), after);
     }
 
@@ -40,7 +40,7 @@ proptest! {
         let groups = vec![left.to_vec(), right.to_vec()];
         let query = Query { columns: all.clone(), access: AccessPattern::Scan, share: 1 };
         let needed: Vec<usize> = table.groups_needed(&groups, &query);
-        let each = needed.iter().map(|group| table.bytes_stored(&groups[*group..=*group]));
-        prop_assert_eq!(table.bytes_read(&groups, &query), each.fold(0, u64::saturating_add));
+        let group_bytes = needed.iter().map(|group| table.bytes_stored(&groups[*group..=*group]));
+        prop_assert_eq!(table.bytes_read(&groups, &query), group_bytes.fold(0, u64::saturating_add));
     }
 }

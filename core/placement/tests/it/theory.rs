@@ -27,7 +27,7 @@ fn nodes(count: usize) -> Vec<NodeId> {
     (0..count as u32).map(NodeId).collect()
 }
 
-/// The share of keys that one more node moves, and whether any of them went elsewhere.
+/// Returns the share of keys moved by a join, and whether any moved between existing nodes.
 fn measure_join(strategy: &Strategy, count: usize) -> (f64, bool) {
     let before = build_map(strategy, 0, &vec![100; count]);
     let newcomer = NodeId(count as u32);
@@ -60,6 +60,7 @@ fn counts(map: &PlacementMap, count: usize) -> Vec<f64> {
     counts
 }
 
+/// A text table of predicted and measured values.
 struct Table(String);
 
 impl Table {
@@ -117,11 +118,11 @@ fn every_strategy_does_what_its_paper_says() {
             sum += evenness(&shares).0;
         }
         let theory = (99.0 / (100.0 * f64::from(vnodes) + 1.0)).sqrt();
-        let claim = format!("ring, 100 nodes, {vnodes} vnodes: deviation over mean");
+        let claim = format!("ring, 100 nodes, {vnodes} vnodes: stddev/mean");
         table.line(&claim, theory, sum / f64::from(LAYOUTS), theory * 0.12);
     }
     let (spread, _) = evenness(&counts(&build_map(&Strategy::Jump, 0, &[100; 100]), 100));
-    table.line("jump, 100 nodes: deviation over mean of binomial keys", 0.0222, spread, 0.005);
+    table.line("jump, 100 nodes: stddev/mean (binomial)", 0.0222, spread, 0.005);
     for (count, size, extra) in
         [(10, 65_537, 0.0024), (100, 65_537, 0.0055), (100, 655_373, 0.0015)]
     {
@@ -135,7 +136,7 @@ fn every_strategy_does_what_its_paper_says() {
         assert!(apart <= 1, "slots differ by {apart}");
         let (moved, _) = measure_join(&strategy, count);
         let theory = 1.0 / (count as f64 + 1.0) + extra;
-        let claim = format!("maglev, {count} nodes, {size} slots: moved by one more");
+        let claim = format!("maglev, {count} nodes, {size} slots: moved by a join");
         table.line(&claim, theory, moved, 0.004);
     }
     for (slack_percent, theory) in [(10, 1.1), (25, 1.25), (50, 1.5), (100, 2.0)] {
@@ -150,14 +151,14 @@ fn every_strategy_does_what_its_paper_says() {
         }
         let max = ring.loads().values().max().copied().unwrap_or(0);
         assert!(max <= ring.bound(KEYS as u32));
-        let claim = format!("bounded, {slack_percent} % over, one vnode: most over mean");
+        let claim = format!("bounded, {slack_percent} % slack, one vnode: max/mean");
         table.line(&claim, theory, f64::from(max) * 100.0 / KEYS as f64, 0.001);
     }
     for (probes, theory) in [(3, 1.5), (5, 1.25), (11, 1.1), (21, 1.05)] {
         let layout = |layout| build_map(&Strategy::MultiProbe { probes }, layout, &[100; 100]);
         let peak = |at| evenness(&counts(&layout(at), 100)).1;
-        let claim = format!("multi-probe, {probes} probes: most over mean");
-        // Two thousand keys a node add some percent of noise at the peak.
+        let claim = format!("multi-probe, {probes} probes: max/mean");
+        // With 2,000 keys per node, sampling noise raises the peak by a few percent.
         table.line(&claim, theory, (0..6).map(peak).sum::<f64>() / 6.0, 0.12);
     }
     let weighted = build_map(&Strategy::Rendezvous, 0, &[100, 200, 300, 400]);

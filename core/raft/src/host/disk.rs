@@ -1,7 +1,7 @@
 //! Persistent state shared by all groups of a host.
 
 use super::GroupId;
-use crate::entry::Payload;
+use crate::entry::{NODE_ID_BYTES, Payload};
 use crate::{Durable as RaftDurable, Membership, ReplicaId, Write as RaftWrite};
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -25,7 +25,7 @@ pub struct GroupStorage<P: Payload> {
 pub struct Durable<P: Payload> {
     /// The disk was erased, so an absent group may have existed before.
     pub wiped: bool,
-    /// Assigned by the host's owner.
+    /// Identifies this disk; assigned through `Request::SetDiskId`.
     pub disk_id: Option<u64>,
     pub groups: BTreeMap<GroupId, GroupStorage<P>>,
     pub tombstones: BTreeMap<GroupId, Tombstone>,
@@ -52,7 +52,7 @@ impl<P: Payload> Durable<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let groups: u64 = self.groups.values().map(|storage| storage.disk.bytes()).sum();
-        groups + 8 * self.tombstones.len() as u64
+        groups + ID_RECORD_BYTES * self.tombstones.len() as u64
     }
 
     /// Corrupts a record of one group. Returns false if there is none.
@@ -84,6 +84,8 @@ pub struct Write<P: Payload> {
 }
 
 const PART_HEADER_BYTES: u64 = 4;
+/// Simulated size of a record that holds a replica id or a disk id.
+const ID_RECORD_BYTES: u64 = 8;
 
 impl<P: Payload> Write<P> {
     #[must_use]
@@ -92,8 +94,8 @@ impl<P: Payload> Write<P> {
             PART_HEADER_BYTES
                 + match change {
                     GroupWrite::Raft(write) => write.bytes(),
-                    GroupWrite::Create(members, _) => 8 + 4 * members.all_nodes().count() as u64,
-                    GroupWrite::Destroy(_) | GroupWrite::SetDiskId(_) => 8,
+                    GroupWrite::Create(members, _) => ID_RECORD_BYTES + NODE_ID_BYTES * members.all_nodes().count() as u64,
+                    GroupWrite::Destroy(_) | GroupWrite::SetDiskId(_) => ID_RECORD_BYTES,
                 }
         };
         self.parts.iter().map(part).sum()

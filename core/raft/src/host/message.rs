@@ -58,23 +58,25 @@ tagged!(GroupMessage<P> where P: Payload {
 const HEADER_BYTES: u64 = 32;
 /// Group, term, replica ids and an index.
 const ITEM_HEADER_BYTES: u64 = 24;
+/// Group, and a term or replica id.
+const CONTROL_ITEM_BYTES: u64 = 8;
 
 impl<P: Payload> Envelope<P> {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        let item = |(_, item): &(GroupId, GroupMessage<P>)| match item {
+        let item = |(_, message): &(GroupId, GroupMessage<P>)| match message {
             GroupMessage::Raft(message) => ITEM_HEADER_BYTES + message.payload_bytes(),
             GroupMessage::Quiesce { .. } => ITEM_HEADER_BYTES,
             GroupMessage::CheckQuiesced(_)
             | GroupMessage::Unquiesce(_)
-            | GroupMessage::ReplicaDestroyed(_) => 8,
+            | GroupMessage::ReplicaDestroyed(_) => CONTROL_ITEM_BYTES,
         };
         HEADER_BYTES + self.items.iter().map(item).sum::<u64>()
     }
 
     #[must_use]
     pub fn entries(&self) -> u64 {
-        let item = |(_, item): &(GroupId, GroupMessage<P>)| match item {
+        let item = |(_, message): &(GroupId, GroupMessage<P>)| match message {
             GroupMessage::Raft(message) => message.entries(),
             _ => 0,
         };
@@ -86,7 +88,7 @@ impl<P: Payload> Envelope<P> {
 pub enum Timer {
     /// The earliest deadline of any group has passed.
     Tick,
-    /// The linger time has elapsed.
+    /// The batching delay (`Config::linger`) has elapsed.
     Flush,
     /// The batched write with this sequence number is durable.
     Stored(u32),

@@ -93,15 +93,16 @@ impl Default for Config {
 }
 
 /// One group's replica on this machine.
-// Laid out like `Node`: what a heartbeat needs comes first.
+// For cache locality, the fields that a heartbeat touches come first.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub struct GroupReplica<A: App> {
     quiesced: bool,
     /// Distinguishes this replica from earlier ones of the same group on this host.
     generation: u32,
-    /// Consecutive idle heartbeats. `last` is the end of the log at the latest one.
+    /// Consecutive heartbeats during which the group was idle.
     idle_ticks: u32,
+    /// The last log entry as of the previous heartbeat.
     last: EntryId,
     replica: Replica<A>,
     rng: Rng,
@@ -309,7 +310,7 @@ impl<A: App> Host<A> {
         true
     }
 
-    /// Arms the host timer and flushes the outbox, unless it lingers.
+    /// Arms the host timer and flushes the outbox, unless `Config::linger` defers the flush.
     fn finish_step(&mut self, ctx: &mut HostContext<'_, A>) {
         self.send_liveness_heartbeats();
         let next_deadline = self.next_deadline();
@@ -326,7 +327,7 @@ impl<A: App> Host<A> {
         let election_deadline =
             |group| members.get(&group).and_then(|member| member.node().election_deadline());
         let deadline = self.timers.next_deadline(election_deadline);
-        Time::earlier(deadline, self.peers.next_deadline(self.config.raft.election_timeout.0))
+        Time::earlier(deadline, self.peers.next_deadline(self.config.raft.min_election_timeout()))
     }
 }
 
@@ -373,7 +374,7 @@ fn effect_sink<A: App>(
         Effect::CancelTimer(timer) => timers.disarm(group, timer),
         Effect::Trace(event) if after_write => outbox.event(HostEvent::Raft(group, event)),
         Effect::Trace(event) => ctx.trace(HostEvent::Raft(group, event)),
-        // Nodes emit neither: the owner polls for results, and the disk is read only at startup.
+        // Nodes emit neither: the host polls for results, and the disk is read only at startup.
         Effect::Reply { .. } | Effect::ReadDisk { .. } => {}
         Effect::Halt => outbox.halted = true,
     }

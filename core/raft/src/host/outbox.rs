@@ -27,15 +27,15 @@ struct PeerBatches<A: App> {
 
 impl<A: App> PeerBatches<A> {
     #[inline]
-    fn to(&mut self, to: NodeId) -> &mut PeerBatch<A> {
+    fn to(&mut self, peer: NodeId) -> &mut PeerBatch<A> {
         let active = &self.batches[..self.active];
-        let at = active.iter().take_while(|batch| batch.to < to).count();
-        if active.get(at).is_none_or(|batch| batch.to != to) {
+        let at = active.iter().take_while(|batch| batch.to < peer).count();
+        if active.get(at).is_none_or(|batch| batch.to != peer) {
             if self.active == self.batches.len() {
-                self.batches.push(PeerBatch { to, liveness: None, items: Vec::new() });
+                self.batches.push(PeerBatch { to: peer, liveness: None, items: Vec::new() });
             }
             (at..self.active).rev().for_each(|at| self.batches.swap(at, at + 1));
-            self.batches[at].to = to;
+            self.batches[at].to = peer;
             self.active += 1;
         }
         &mut self.batches[at]
@@ -188,7 +188,7 @@ impl<A: App> Outbox<A> {
     /// Pops the next node write contained in a batch up to `seq`.
     pub(super) fn pop_completed(&mut self, seq: u32) -> Option<NodeWriteId> {
         let completed =
-            self.inflight_writes.pop_front_if(|(at, _)| at.wrapping_sub(seq) as i32 <= 0);
+            self.inflight_writes.pop_front_if(|(batch_seq, _)| batch_seq.wrapping_sub(seq) as i32 <= 0);
         completed.map(|(_, completed)| completed)
     }
 }

@@ -28,21 +28,29 @@ use alloc::vec::Vec;
 use shardlab_base::hash::mix;
 use shardlab_base::{Duration, NodeId, Time};
 
+/// Summary of a set of quiesced groups.
+#[derive(Clone, Debug, Default)]
+struct QuiescedGroups {
+    count: u32,
+    /// XOR of each group's `group_digest`.
+    digest: u64,
+}
+
 #[derive(Clone, Debug, Default)]
 struct Peer {
     incarnation: Option<u64>,
     last_contact: Time,
-    /// Count and digest of the quiesced groups that this host leads and the peer follows.
-    leads: (u32, u64),
-    /// The same for groups that the peer leads.
-    follows: (u32, u64),
+    /// Quiesced groups that this host leads and the peer follows.
+    led_locally: QuiescedGroups,
+    /// Quiesced groups that the peer leads and this host follows.
+    led_by_peer: QuiescedGroups,
     /// The peer's last digest differed from the expected one.
     mismatch: bool,
 }
 
 impl Peer {
     fn shares_quiesced_groups(&self) -> bool {
-        self.leads.0 + self.follows.0 > 0
+        self.led_locally.count + self.led_by_peer.count > 0
     }
 }
 
@@ -78,7 +86,7 @@ impl<A: App> Host<A> {
     /// Called when a leader's heartbeat is due. Returns true if the group quiesced instead.
     pub(super) fn try_quiesce(&mut self, group: GroupId, ctx: &mut HostContext<'_, A>) -> bool {
         let after = self.config.quiesce_after;
-        let timeout = self.config.raft.election_timeout.0;
+        let timeout = self.config.raft.min_election_timeout();
         let (now, peers) = (self.timers.now(), &self.peers);
         let Some(member) = self.members.get_mut(&group) else { return false };
         let node = member.replica.node();
@@ -138,16 +146,16 @@ impl<A: App> Host<A> {
         let Some(member) = self.members.get(&group) else { return };
         let node = member.node();
         let group_digest = group_digest(group, node.term);
-        let change = |(count, digest): &mut (u32, u64)| {
+        let change = |QuiescedGroups { count, digest }: &mut QuiescedGroups| {
             *count = if quiesced { *count + 1 } else { count.saturating_sub(1) };
             *digest ^= group_digest;
         };
         if node.role == Role::Leader {
             for (peer, _) in node.progress() {
-                change(&mut self.peers.by_id.entry(*peer).or_default().leads);
+                change(&mut self.peers.by_id.entry(*peer).or_default().led_locally);
             }
         } else if let Some(leader) = node.leader {
-            change(&mut self.peers.by_id.entry(leader).or_default().follows);
+            change(&mut self.peers.by_id.entry(leader).or_default().led_by_peer);
         }
         let any_quiesced = self.peers.by_id.values().any(Peer::shares_quiesced_groups);
         let next =
@@ -213,7 +221,7 @@ impl<A: App> Host<A> {
     }
 
     pub(super) fn check_liveness(&mut self, ctx: &mut HostContext<'_, A>) {
-        let (now, timeout) = (self.timers.now(), self.config.raft.election_timeout.0);
+        let (now, timeout) = (self.timers.now(), self.config.raft.min_election_timeout());
         let expired =
             |peer: &Peer| peer.shares_quiesced_groups() && now.since(peer.last_contact) >= timeout;
         let expired: Vec<NodeId> = self
@@ -238,13 +246,13 @@ impl<A: App> Host<A> {
         for (node, peer) in
             self.peers.by_id.iter().filter(|(_, peer)| peer.shares_quiesced_groups())
         {
-            self.outbox.liveness(*node, LivenessHeartbeat { quiesced_digest: peer.leads.1 });
+            self.outbox.liveness(*node, LivenessHeartbeat { quiesced_digest: peer.led_locally.digest });
         }
     }
 
     pub(super) fn on_liveness_heartbeat(&mut self, from: NodeId, heartbeat: LivenessHeartbeat) {
         let peer = self.peers.by_id.entry(from).or_default();
-        let mismatch = peer.follows.1 != heartbeat.quiesced_digest;
+        let mismatch = peer.led_by_peer.digest != heartbeat.quiesced_digest;
         // A single mismatch may be caused by messages in flight.
         let reconcile = mismatch && peer.mismatch;
         peer.mismatch = mismatch && !reconcile;
@@ -336,15 +344,15 @@ impl<P: Payload> Node<P> {
                 progress.active = true;
             }
             if self.config.check_quorum {
-                ctx.set_timer(Timer::CheckQuorum, self.config.election_timeout.0);
+                ctx.set_timer(Timer::CheckQuorum, self.config.min_election_timeout());
             }
             self.on_timer(Timer::Heartbeat, ctx);
             return;
         }
         self.last_leader_contact = self.last_leader_contact.max(last_contact);
-        self.election_timer.0 = last_contact
-            .map_or(self.election_timer.0, |last_contact| self.election_timer.0.max(last_contact));
-        let remaining = (self.election_timer.0 + self.election_timer.1).since(ctx.now);
+        self.election_timer.started_at = last_contact
+            .map_or(self.election_timer.started_at, |last_contact| self.election_timer.started_at.max(last_contact));
+        let remaining = (self.election_timer.started_at + self.election_timer.timeout).since(ctx.now);
         ctx.set_timer(Timer::Election, remaining);
     }
 }

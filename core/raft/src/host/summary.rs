@@ -53,7 +53,7 @@ impl EnvelopeSummary {
 
     #[must_use]
     pub fn kind(&self) -> &'static str {
-        self.message_kind.map_or("alive", MessageKind::label)
+        self.message_kind.map_or("liveness", MessageKind::label)
     }
 
     #[must_use]

@@ -139,9 +139,9 @@ fn duplicate_ack_waits_for_batched_write() {
     let mut cluster = TestCluster::new(7, 3, 2, |_| {});
     cluster.run(Duration::seconds(2));
     let leader = cluster.leaders(0)[0];
-    let change = LinkChange { duplicate: Some(1_000_000), ..LinkChange::default() };
+    let duplicate_all = LinkChange { duplicate: Some(1_000_000), ..LinkChange::default() };
     let all = || NodeSelector::AllExcept(Vec::new());
-    cluster.world.add_rule(LinkRule { from: all(), to: all(), change }, &mut cluster.out);
+    cluster.world.add_rule(LinkRule { from: all(), to: all(), change: duplicate_all }, &mut cluster.out);
     let sync = DelayDistribution::Constant(Duration::millis(50));
     for host in (0..3).map(NodeId) {
         let disk = DiskProfile { sync, group_commit: false, ..DiskProfile::default() };
@@ -166,8 +166,8 @@ fn duplicate_ack_waits_for_batched_write() {
             _ => {}
         }
     }
-    assert_eq!(writes, [1; 3], "one entry, on each disk once");
-    assert!(acked >= 4, "{acked}: at least twice by two");
+    assert_eq!(writes, [1; 3], "each disk should write the entry once");
+    assert!(acked >= 4, "expected two acks from each follower, found {acked} in total");
 }
 
 #[test]
@@ -205,8 +205,8 @@ fn idle_groups_quiesce() {
         (cluster.out.len(), cluster.sent())
     };
     let (one, awake, quiesced) = (cost(1, 0), cost(100, 0), cost(100, 8));
-    assert!(quiesced.0 <= 3 * one.0, "{quiesced:?} against {one:?}");
-    assert!(awake.0 <= 4 * one.0, "{awake:?} against {one:?}");
+    assert!(quiesced.0 <= 3 * one.0, "100 quiesced groups: {quiesced:?}, one group: {one:?}");
+    assert!(awake.0 <= 4 * one.0, "100 awake groups: {awake:?}, one group: {one:?}");
 }
 
 #[test]
@@ -220,7 +220,7 @@ fn proposal_wakes_quiesced_group() {
     assert!((0..3).all(|host| cluster.state(NodeId(host), 2) == [7]));
     cluster.run(Duration::seconds(1));
     assert_eq!(cluster.quiesced(5), 5);
-    // A follower's read asks the leader, wherever it is.
+    // A follower read wakes the leader to obtain a read index.
     let follower = NodeId((cluster.leaders(2)[0].0 + 1) % 3);
     cluster.send_request(follower, 2, RaftRequest::Read { lease: false });
     cluster.run(Duration::millis(50));
@@ -249,7 +249,7 @@ fn quiescence_does_not_delay_failover() {
             .group_events(0)
             .into_iter()
             .find(|(_, _, note)| matches!(note, RaftEvent::RoleChanged { role: Role::Leader, .. }));
-        let (at, ..) = led.expect("somebody leads");
+        let (at, ..) = led.expect("a leader should be elected");
         // Allow for split votes.
         assert!(at.since(died) <= Duration(3 * longest.0), "seed {seed}: {:?}", at.since(died));
         for group in 0..10 {
@@ -311,9 +311,9 @@ fn destroyed_quiesced_leader_is_replaced_and_readmitted() {
     cluster.run(Duration::seconds(1));
     assert_eq!(cluster.state(first, 1), [1, 2]);
     let member = cluster.world.machine(first).and_then(|it| it.member(GroupId(1)));
-    let node = member.expect("it is back").node();
+    let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica(), crate::ReplicaId::FIRST);
-    assert!(!node.needs_readmission(), "it was let in again");
+    assert!(!node.needs_readmission(), "the replica should be readmitted");
 }
 
 #[test]
@@ -355,14 +355,14 @@ fn linger_batches_writes_and_messages() {
         (cluster.sent(), writes)
     };
     let (alone, merged) = (cost(Duration::ZERO), cost(Duration::millis(1)));
-    assert!(merged.0 * 4 <= alone.0, "{merged:?} against {alone:?} messages and writes");
-    assert!(merged.1 * 4 <= alone.1, "{merged:?} against {alone:?} messages and writes");
+    assert!(merged.0 * 4 <= alone.0, "too many messages: batched {merged:?}, unbatched {alone:?}");
+    assert!(merged.1 * 4 <= alone.1, "too many writes: batched {merged:?}, unbatched {alone:?}");
 }
 
 #[test]
 fn returning_group_gets_new_replica_id() {
     let mut cluster = TestCluster::new(8, 4, 1, |config| {
-        // The last machine knows nothing of the group at first.
+        // Host 3 is not an initial member.
         config.groups[0].1 = Rc::new(Membership::from_voters((0..3).map(NodeId)));
     });
     cluster.world.request(NodeId(3), Request::Destroy(GroupId(0)), &mut cluster.out);
@@ -391,7 +391,7 @@ fn returning_group_gets_new_replica_id() {
     cluster.propose(0, 2);
     cluster.run(Duration::seconds(2));
     let member = cluster.world.machine(NodeId(0)).and_then(|it| it.member(GroupId(0)));
-    let node = member.expect("it is back").node();
+    let node = member.expect("the replica should be recreated").node();
     assert_ne!(node.replica(), crate::ReplicaId::FIRST);
     assert!(node.members().is_voter(NodeId(0)) && !node.needs_readmission());
     assert_eq!(cluster.state(NodeId(0), 0), [1, 2]);
@@ -418,8 +418,8 @@ fn wiped_host_does_not_vote_in_recreated_group() {
     create(&mut cluster, others[1]);
     cluster.run(Duration::seconds(1));
     let has_new_replica_id = |cluster: &TestCluster| {
-        let host = cluster.world.machine(NodeId(others[1])).expect("it runs");
-        host.member(GroupId(7)).expect("it was created").node().replica() != crate::ReplicaId::FIRST
+        let host = cluster.world.machine(NodeId(others[1])).expect("the node should be running");
+        host.member(GroupId(7)).expect("the replica should exist").node().replica() != crate::ReplicaId::FIRST
     };
     assert!(has_new_replica_id(&cluster));
     // The wiped host cannot form a quorum; readmission needs both intact replicas.
@@ -463,11 +463,11 @@ fn torn_batch_keeps_prefix() {
 
 #[test]
 fn partially_created_replica_is_ignored() {
-    // The write that created it is lost in a crash, and one that came after it is not.
+    // A crash lost the write that created the replica, but kept a later one.
     let hard = crate::HardState { term: Term(3), vote: None };
-    let change = || GroupWrite::Raft(crate::Write::<Numbers>::HardState(hard));
+    let save_hard_state = || GroupWrite::Raft(crate::Write::<Numbers>::HardState(hard));
     let mut durable = Durable::default();
-    Write { parts: alloc::vec![(GroupId(7), change())] }.apply(&mut durable);
+    Write { parts: alloc::vec![(GroupId(7), save_hard_state())] }.apply(&mut durable);
     let mut effects = Vec::new();
     let mut rng = Rng::derive(1, 1);
     let mut ctx = Context::new(NodeId(0), Time::ZERO, &mut rng, &mut effects);
@@ -477,6 +477,6 @@ fn partially_created_replica_is_ignored() {
     let mut durable = Durable::default();
     let replica = crate::ReplicaId(5);
     let gone = GroupWrite::Destroy(Tombstone { replica });
-    Write { parts: alloc::vec![(GroupId(7), gone), (GroupId(7), change())] }.apply(&mut durable);
+    Write { parts: alloc::vec![(GroupId(7), gone), (GroupId(7), save_hard_state())] }.apply(&mut durable);
     assert!(durable.groups.is_empty() && durable.tombstones.contains_key(&GroupId(7)));
 }

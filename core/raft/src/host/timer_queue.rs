@@ -11,6 +11,7 @@ pub(super) struct TimerQueue {
     /// Ordered by `key`: the earliest deadline is last, where removal is cheapest.
     queue: BTreeSet<u128>,
     by_group: BTreeMap<GroupId, [Option<Time>; 4]>,
+    /// The deadline that the host timer is set to.
     armed_for: Option<Time>,
     /// Time of the current step, rounded up to the deadline if clock drift fired the timer early.
     now: Time,

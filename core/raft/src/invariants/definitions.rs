@@ -45,16 +45,16 @@ impl RaftInvariant {
     #[must_use]
     pub fn description(self) -> &'static str {
         match self {
-            Self::ElectionSafety => "one leader a term",
-            Self::OneVote => "one vote a term",
-            Self::LeaderAppendOnly => "a leader only appends",
-            Self::LogMatching => "same place and term, same log",
-            Self::LeaderCompleteness => "a leader holds all that is committed",
-            Self::StateMachineSafety => "nobody commits anything else",
-            Self::CommitStability => "what is committed stays",
-            Self::Monotonicity => "terms and commits only grow",
-            Self::Durability => "what is acknowledged is on a majority's disks",
-            Self::ReplicaConsistency => "same entries applied, same state",
+            Self::ElectionSafety => "at most one leader per term",
+            Self::OneVote => "at most one vote per replica and term",
+            Self::LeaderAppendOnly => "a leader only appends to its log",
+            Self::LogMatching => "logs that share an index and term match up to that index",
+            Self::LeaderCompleteness => "a leader has all committed entries",
+            Self::StateMachineSafety => "all nodes commit the same entry at each index",
+            Self::CommitStability => "committed entries are never truncated",
+            Self::Monotonicity => "terms and commit indexes never decrease",
+            Self::Durability => "committed entries are durable on a quorum",
+            Self::ReplicaConsistency => "replicas that applied the same entries have the same state",
         }
     }
 
@@ -63,14 +63,14 @@ impl RaftInvariant {
     #[must_use]
     pub fn exercised(self, coverage: &RaftCoverage) -> (&'static str, bool) {
         match self {
-            Self::ElectionSafety => ("nobody was elected", coverage.leaders > 0),
-            Self::OneVote => ("nobody voted", coverage.votes > 0 || coverage.leaders > 0),
+            Self::ElectionSafety => ("no leader was elected", coverage.leaders > 0),
+            Self::OneVote => ("no vote was cast", coverage.votes > 0 || coverage.leaders > 0),
             Self::LeaderAppendOnly => ("no leader appended anything", coverage.leaders > 0),
             Self::LogMatching => {
-                ("no entry came into a second log", coverage.replicated_entries > 0)
+                ("no entry was replicated", coverage.replicated_entries > 0)
             }
             Self::LeaderCompleteness => (
-                "no leader came after something had been committed",
+                "no leader was elected after a commit",
                 coverage.leaders_after_commit > 0,
             ),
             Self::StateMachineSafety => {
@@ -80,7 +80,7 @@ impl RaftInvariant {
                 ("nothing was committed", coverage.commits > 0)
             }
             Self::Durability => (
-                "no leader committed anything that disks could show which do not lie",
+                "no commit could be checked against fault-free disks",
                 coverage.durability_checks > 0,
             ),
             Self::ReplicaConsistency => {
@@ -94,7 +94,7 @@ impl RaftInvariant {
 pub struct Violation {
     pub invariant: RaftInvariant,
     pub at: Time,
-    /// The violating trace event.
+    /// Sequence number of the violating trace event.
     pub seq: u32,
     /// The earlier trace event that it contradicts, if known.
     pub conflicting_seq: Option<u32>,

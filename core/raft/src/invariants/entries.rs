@@ -10,7 +10,7 @@ pub(super) struct ObservedEntry {
     pub(super) entry_id: EntryId,
     pub(super) prev_term: Term,
     pub(super) digest: u64,
-    /// The trace event that first appended the entry.
+    /// Sequence number of the trace event that first appended the entry.
     pub(super) seq: u32,
 }
 
@@ -102,6 +102,6 @@ mod tests {
         assert_eq!(entries.get(observed(capacity).entry_id), Some(&observed(capacity)));
         assert_eq!(entries.pages.len(), MAX_PAGES);
         entries.insert(observed(capacity * 9));
-        assert_eq!(entries.pages.len(), 1, "a leap does not fill the room between");
+        assert_eq!(entries.pages.len(), 1, "a large index jump should not allocate pages for the gap");
     }
 }

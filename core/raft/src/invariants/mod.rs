@@ -4,8 +4,9 @@
 //! stores each log as run-length encoded terms and reconstructs it from the last entry after a
 //! restart.
 //!
-//! Events must be observed in emission order. Lying or corrupt disks are outside Raft's fault
-//! model; the checker reports their consequences.
+//! Events must be observed in emission order; `seq` is an event's sequence number in the trace.
+//! Corrupt disks and lying disks (which lose writes that they reported durable) are outside Raft's
+//! fault model; the checker reports their consequences.
 
 mod definitions;
 mod entries;
@@ -32,14 +33,37 @@ struct ObservedNode {
     is_leader: bool,
     term: Term,
     log: TermRuns,
-    commit: (Index, u32),
+    commit: ObservedCommit,
     /// Recent votes. Kept across disk loss, because no replica id may ever vote twice in a term.
     votes: Vec<ObservedVote>,
-    /// Last durable entry. `lost_up_to` is its highest value before a wipe or corruption.
+    /// Last durable entry.
     disk: EntryId,
+    /// The highest `last_durable` before a wipe or corruption.
     lost_up_to: EntryId,
     /// The disk lost writes that it had reported durable.
     disk_lied: bool,
+}
+
+/// A node's commit index and the event that set it.
+#[derive(Clone, Copy, Debug, Default)]
+struct ObservedCommit {
+    index: Index,
+    seq: u32,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct ObservedLeader {
+    term: Term,
+    node: NodeId,
+    seq: u32,
+}
+
+/// The first commit made during a term.
+#[derive(Clone, Copy, Debug)]
+struct FirstCommit {
+    index: Index,
+    term: Term,
+    seq: u32,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -53,12 +77,12 @@ struct ObservedVote {
 #[derive(Clone, Debug, Default)]
 pub struct RaftChecker {
     nodes: Vec<ObservedNode>,
-    leaders: Vec<(Term, NodeId, u32)>,
+    leaders: Vec<ObservedLeader>,
     entries: EntryHistory,
     /// The longest prefix committed by any node.
     committed: TermRuns,
-    /// For each term that committed entries: the first such index, the term and the trace event.
-    commit_terms: Vec<(Index, Term, u32)>,
+    /// One per term in which entries were committed, in order.
+    commit_terms: Vec<FirstCommit>,
     coverage: RaftCoverage,
     violations: Rc<Vec<Violation>>,
     violation_count: u32,
@@ -104,7 +128,7 @@ impl RaftChecker {
         if let Some(observed) = self.node_mut(node) {
             observed.just_started = true;
             observed.is_leader = false;
-            observed.commit = (Index(0), 0);
+            observed.commit = ObservedCommit::default();
         }
     }
 
@@ -121,7 +145,7 @@ impl RaftChecker {
         }
     }
 
-    /// Excuses the node from later durability checks.
+    /// Exempts the node from later durability checks.
     pub fn on_disk_lied(&mut self, node: NodeId) {
         if let Some(observed) = self.node_mut(node) {
             observed.disk_lied = true;
@@ -153,7 +177,7 @@ impl RaftChecker {
     }
 
     /// Checks that an entry committed by a leader is durable on a quorum. `has_entry` tests the
-    /// disk of the replica listed in `members`. Disks that lie or were wiped since are excused.
+    /// disk of the replica listed in `members`. Disks that lie or were wiped since are exempt.
     pub fn check_durability(
         &mut self,
         at: Time,
@@ -171,13 +195,13 @@ impl RaftChecker {
         let won = quorum::joint_tally(&members.voters, &members.outgoing, vote);
         let strict_vote = |voter: NodeId| Some(has_entry(voter));
         let strict_tally = quorum::joint_tally(&members.voters, &members.outgoing, strict_vote);
-        // A check that passes only through excused disks does not count as coverage.
+        // A check that passes only through exempt disks does not count as coverage.
         let excused = won == quorum::VoteResult::Won && strict_tally != quorum::VoteResult::Won;
         self.coverage.durability_checks += u64::from(!excused);
         if won != quorum::VoteResult::Won {
             let copies = members.voters.iter().filter(|voter| has_entry(**voter)).count();
             let message = format!(
-                "{node} commits {entry_id}, and {copies} of {} disks have it",
+                "{node} commits {entry_id}, which is durable on only {copies} of {} voters",
                 members.voters.len()
             );
             self.report(RaftInvariant::Durability, EventOrigin { at, seq, node }, None, message);
@@ -192,7 +216,7 @@ impl RaftChecker {
                 self.coverage.state_comparisons += u64::from(other != node);
                 if expected != digest {
                     let message = format!(
-                        "after entry {} the state of {node} is another than that of {other}",
+                        "after entry {}, the state of {node} differs from that of {other}",
                         index.0
                     );
                     self.report(
@@ -295,7 +319,7 @@ impl RaftChecker {
                 if self.leaders.len() >= MAX_TERMS {
                     self.leaders.remove(0);
                 }
-                self.leaders.push((term, node, seq));
+                self.leaders.push(ObservedLeader { term, node, seq });
             }
         }
     }
@@ -308,10 +332,10 @@ impl RaftChecker {
 
     fn check_election_safety(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
-        let other = self.leaders.iter().find(|leader| leader.0 == term && leader.1 != node);
-        if let Some((_, other, before)) = other.copied() {
-            let message = format!("{node} leads in term {}, and so does {other}", term.0);
-            self.report(RaftInvariant::ElectionSafety, origin, Some(before), message);
+        let other = self.leaders.iter().find(|leader| leader.term == term && leader.node != node);
+        if let Some(ObservedLeader { node: other, seq, .. }) = other.copied() {
+            let message = format!("{node} and {other} are both leaders in term {}", term.0);
+            self.report(RaftInvariant::ElectionSafety, origin, Some(seq), message);
         }
     }
 
@@ -321,9 +345,9 @@ impl RaftChecker {
     fn check_leader_completeness(&mut self, origin: EventOrigin, term: Term) {
         let node = origin.node;
         self.coverage.leaders_after_commit += u32::from(self.committed.last() > Index(0));
-        let position = self.commit_terms.partition_point(|(_, of, _)| *of <= term);
+        let position = self.commit_terms.partition_point(|commit| commit.term <= term);
         let upto = match self.commit_terms.get(position) {
-            Some((from, ..)) => from.prev(),
+            Some(commit) => commit.index.prev(),
             None => self.committed.last(),
         };
         let log = &self.nodes[node.index()].log;
@@ -332,7 +356,7 @@ impl RaftChecker {
             .or_else(|| (log.last() < upto).then(|| log.last().next()));
         if let Some(index) = missing {
             let message = format!(
-                "{node} leads in term {} without entry {}, which is committed",
+                "{node} becomes leader in term {} without committed entry {}",
                 term.0, index.0
             );
             let before = self.committed_by(index);
@@ -343,8 +367,8 @@ impl RaftChecker {
     /// The first commit event of the term in which `index` was committed.
     fn committed_by(&self, index: Index) -> Option<u32> {
         let position =
-            self.commit_terms.partition_point(|(from, ..)| *from <= index).checked_sub(1)?;
-        Some(self.commit_terms[position].2)
+            self.commit_terms.partition_point(|commit| commit.index <= index).checked_sub(1)?;
+        Some(self.commit_terms[position].seq)
     }
 
     fn on_voted(&mut self, origin: EventOrigin, to: NodeId, term: Term, replica: ReplicaId) {
@@ -360,7 +384,7 @@ impl RaftChecker {
         votes.push(ObservedVote { to, term, replica, seq: origin.seq });
         if let Some(before) = other {
             let message =
-                format!("{node} votes for {to} in term {}, and for {}", term.0, before.to);
+                format!("{node} votes for {to} in term {} after voting for {}", term.0, before.to);
             self.report(RaftInvariant::OneVote, origin, Some(before.seq), message);
         }
     }
@@ -374,8 +398,8 @@ impl RaftChecker {
         }
         let mut log = TermRuns::ending_at(last);
         let mut entry_id = last;
-        while let Some(known) = self.entries.get(entry_id) {
-            entry_id = EntryId::new(entry_id.index.prev(), known.prev_term);
+        while let Some(recorded) = self.entries.get(entry_id) {
+            entry_id = EntryId::new(entry_id.index.prev(), recorded.prev_term);
             if entry_id.index <= self.entries.floor() {
                 break;
             }
@@ -391,7 +415,7 @@ impl RaftChecker {
         let observed = &mut self.nodes[node.index()];
         if after > observed.log.last() {
             let message = format!(
-                "{node} appends behind place {}, and its log ends at {}",
+                "{node} appends after index {}, but its log ends at {}",
                 after.0,
                 observed.log.last().0
             );
@@ -408,16 +432,16 @@ impl RaftChecker {
             let entry_id = EntryId::new(log.last(), entry.term);
             let digest = entry.digest();
             match self.entries.get(entry_id).copied() {
-                Some(known)
-                    if known.digest != digest
-                        || prev_term.is_some_and(|p| p != known.prev_term) =>
+                Some(recorded)
+                    if recorded.digest != digest
+                        || prev_term.is_some_and(|term| term != recorded.prev_term) =>
                 {
-                    let what = if known.digest == digest { "behind another" } else { "different" };
+                    let difference = if recorded.digest == digest { "predecessor" } else { "payload" };
                     let message =
-                        format!("{node} holds {entry_id}, and it is {what} than elsewhere");
-                    self.report(RaftInvariant::LogMatching, origin, Some(known.seq), message);
+                        format!("{node} has {entry_id} with a different {difference} than another log");
+                    self.report(RaftInvariant::LogMatching, origin, Some(recorded.seq), message);
                 }
-                Some(known) => self.coverage.replicated_entries += u64::from(known.seq != seq),
+                Some(recorded) => self.coverage.replicated_entries += u64::from(recorded.seq != seq),
                 None => {
                     if let Some(prev_term) = prev_term {
                         self.record_entry(ObservedEntry { entry_id, prev_term, digest, seq });
@@ -428,15 +452,15 @@ impl RaftChecker {
         }
     }
 
-    fn record_entry(&mut self, known: ObservedEntry) {
-        if self.entries.insert(known) {
+    fn record_entry(&mut self, recorded: ObservedEntry) {
+        if self.entries.insert(recorded) {
             let floor = self.entries.floor();
             self.committed.discard_before(floor);
             for node in &mut self.nodes {
                 node.log.discard_before(floor);
             }
             let evicted =
-                self.commit_terms.partition_point(|(from, ..)| *from <= floor).saturating_sub(1);
+                self.commit_terms.partition_point(|commit| commit.index <= floor).saturating_sub(1);
             self.commit_terms.drain(..evicted);
         }
     }
@@ -447,16 +471,16 @@ impl RaftChecker {
         let node = origin.node;
         let observed = &self.nodes[node.index()];
         let (commit, last) = (observed.commit, observed.log.last());
-        if after < commit.0.min(last) {
+        if after < commit.index.min(last) {
             let message = format!(
-                "{node} lets go of what stands behind place {}, and {} was committed",
-                after.0, commit.0.0
+                "{node} truncates its log after index {}, but its commit index is {}",
+                after.0, commit.index.0
             );
-            self.report(RaftInvariant::CommitStability, origin, Some(commit.1), message);
+            self.report(RaftInvariant::CommitStability, origin, Some(commit.seq), message);
         }
         if self.nodes[node.index()].is_leader && after < last {
             let message =
-                format!("{node} leads and lets go of what stands behind place {}", after.0);
+                format!("{node} truncates its log after index {} while it is the leader", after.0);
             self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
         }
     }
@@ -471,15 +495,15 @@ impl RaftChecker {
         self.coverage.installs += 1;
         let node = origin.node;
         let commit = self.nodes[node.index()].commit;
-        if entry_id.index < commit.0 {
+        if entry_id.index < commit.index {
             let message = format!(
-                "{node} takes a snapshot up to {entry_id}, and {} was committed",
-                commit.0.0
+                "{node} installs a snapshot at {entry_id}, but its commit index is {}",
+                commit.index.0
             );
-            self.report(RaftInvariant::CommitStability, origin, Some(commit.1), message);
+            self.report(RaftInvariant::CommitStability, origin, Some(commit.seq), message);
         }
         if self.nodes[node.index()].is_leader {
-            let message = format!("{node} leads and takes a snapshot up to {entry_id}");
+            let message = format!("{node} installs a snapshot at {entry_id} while it is the leader");
             self.report(RaftInvariant::LeaderAppendOnly, origin, None, message);
         }
         self.nodes[node.index()].log = self.reconstruct_log(entry_id);
@@ -490,27 +514,27 @@ impl RaftChecker {
     fn on_committed(&mut self, origin: EventOrigin, upto: Index) {
         let EventOrigin { node, seq, .. } = origin;
         let observed = &mut self.nodes[node.index()];
-        let (before, commit_seq) = observed.commit;
-        if upto < before {
-            let message = format!("{node} went from commit {} back to {}", before.0, upto.0);
+        let ObservedCommit { index: previous, seq: commit_seq } = observed.commit;
+        if upto < previous {
+            let message = format!("{node} lowers its commit index from {} to {}", previous.0, upto.0);
             self.report(RaftInvariant::Monotonicity, origin, Some(commit_seq), message);
             return;
         }
-        observed.commit = (upto, seq);
+        observed.commit = ObservedCommit { index: upto, seq };
         let term = observed.term;
         self.coverage.repeated_commits +=
-            u64::from(upto > before && before < self.committed.last());
+            u64::from(upto > previous && previous < self.committed.last());
         let observed = &self.nodes[node.index()];
         let last = observed.log.last();
         if upto > last {
-            let message = format!("{node} commits {}, and its log ends at {}", upto.0, last.0);
+            let message = format!("{node} commits index {}, but its log ends at {}", upto.0, last.0);
             self.report(RaftInvariant::StateMachineSafety, origin, None, message);
         }
         let log = &self.nodes[node.index()].log;
-        if let Some(index) = log.first_conflict(&self.committed, before, upto) {
+        if let Some(index) = log.first_conflict(&self.committed, previous, upto) {
             let terms = (log.term_at(index), self.committed.term_at(index));
             let message = format!(
-                "{node} commits {}@{}, and {}@{} is committed there",
+                "{node} commits {}@{}, but {}@{} is already committed",
                 index.0,
                 terms.0.unwrap_or_default().0,
                 index.0,
@@ -530,7 +554,7 @@ impl RaftChecker {
             return;
         }
         self.coverage.commits = self.coverage.commits.saturating_add(upto.0 - known.0);
-        // Bound the loop against absurd indexes.
+        // Bound the loop in case a faulty node reports a huge index.
         for index in known.0.max(upto.0.saturating_sub(MAX_INDEXES)) + 1..=upto.0 {
             match log.term_at(Index(index)) {
                 Some(term) if self.committed.last().0 + 1 == index => self.committed.push(term),
@@ -541,8 +565,8 @@ impl RaftChecker {
                 None => {}
             }
         }
-        if self.commit_terms.last().is_none_or(|(_, of, _)| *of < term) {
-            self.commit_terms.push((known.next(), term, origin.seq));
+        if self.commit_terms.last().is_none_or(|commit| commit.term < term) {
+            self.commit_terms.push(FirstCommit { index: known.next(), term, seq: origin.seq });
         }
     }
 }

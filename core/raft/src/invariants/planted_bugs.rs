@@ -27,7 +27,7 @@ fn violated(net: &TestNetwork) -> Vec<RaftInvariant> {
 
 #[track_caller]
 fn assert_caught(bug: Bug, invariant: RaftInvariant, script: impl Fn(Bugs) -> TestNetwork) {
-    assert_eq!(violated(&script(Bugs::default())), [], "the correct variant is clean");
+    assert_eq!(violated(&script(Bugs::default())), [], "the script should pass without the planted bug");
     let found = violated(&script(Bugs::default().with(bug)));
     assert!(found.contains(&invariant), "{bug:?}: {found:?}");
 }
@@ -58,7 +58,7 @@ fn try_to_elect(net: &mut TestNetwork, node: u32) {
 
 #[test]
 fn detects_commit_old_terms() {
-    // Figure 8 of the paper: n0 and n1 hold an entry of term 2, n4 has led alone in term 3.
+    // Figure 8 of the paper: n0 and n1 hold an entry of term 2; only n4 holds one of term 3.
     assert_caught(Bug::CommitOldTerms, RaftInvariant::LeaderCompleteness, |bugs| {
         let logs: [&[u32]; 5] = [&[1, 2], &[1, 2], &[1], &[1], &[1, 3]];
         let mut net = TestNetwork::from_logs(&logs, |config| {
@@ -104,7 +104,7 @@ fn detects_vote_blindly() {
     assert_caught(Bug::VoteBlindly, RaftInvariant::LeaderCompleteness, |bugs| {
         let mut net = with_leader(3, bugs);
         net.isolate(2);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         net.heal();
         net.crash(0);
@@ -131,7 +131,7 @@ fn detects_ack_unsynced() {
         let mut net = with_leader(3, bugs);
         net.stall_writes(1);
         net.stall_writes(2);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         for node in [1, 2] {
             net.crash(node);
@@ -149,10 +149,10 @@ fn detects_ack_unsynced() {
 fn detects_truncate_matching() {
     assert_caught(Bug::TruncateMatching, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         let old = net.between(0, 1)[0].clone();
         net.deliver_all();
-        net.propose(0, 2).expect("it leads");
+        net.propose(0, 2).expect("the leader should accept the request");
         net.deliver_all();
         net.deliver_message(0, 1, old);
         net
@@ -170,17 +170,17 @@ fn detects_forget_members() {
         add_node(&mut net, bugs);
         net.elect(0);
         let five = ids(&[0, 1, 2, 3, 4]);
-        net.step(0, |node, ctx| node.reconfigure(&five, &[], ctx)).expect("it leads");
+        net.step(0, |node, ctx| node.reconfigure(&five, &[], ctx)).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         net.heartbeat(0);
-        // n1 and n2 come back from their snapshots, and are cut off together.
+        // n1 and n2 restart from their snapshots and are partitioned from the rest.
         for node in [1, 2] {
             net.compact(node);
             net.restart(node);
         }
         net.partition(&[1, 2], &[0, 3, 4]);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         try_to_elect(&mut net, 1);
         net.deliver_all();
@@ -196,7 +196,7 @@ fn detects_one_step() {
         add_node(&mut net, bugs);
         net.partition(&[1, 2], &[0, 3, 4]);
         let next = ids(&[0, 3, 4]);
-        net.step(0, |node, ctx| node.reconfigure(&next, &[], ctx)).expect("it leads");
+        net.step(0, |node, ctx| node.reconfigure(&next, &[], ctx)).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         net.heartbeat(0);
@@ -210,7 +210,7 @@ fn detects_one_step() {
 fn detects_stale_append() {
     assert_caught(Bug::StaleAppend, RaftInvariant::CommitStability, |bugs| {
         let mut net = with_leader(3, bugs);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         let old = net.between(0, 2)[0].clone();
         net.drop_all();
         net.partition(&[0], &[1, 2]);
@@ -228,11 +228,11 @@ fn detects_learner_counts() {
         add_node(&mut net, bugs);
         add_node(&mut net, bugs);
         let (voters, learners) = (ids(&[0, 1, 2]), ids(&[3, 4]));
-        net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("it leads");
+        net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         net.partition(&[0, 3, 4], &[1, 2]);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         try_to_elect(&mut net, 1);
         net
@@ -240,7 +240,7 @@ fn detects_learner_counts() {
 }
 
 fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
-    assert_eq!(violated(net), [], "no law is broken, only the read is wrong");
+    assert_eq!(violated(net), [], "a stale read should violate no log invariant");
     let reads = &net.nodes[node as usize].reads;
     reads.iter().any(|(_, answer)| answer.is_ok_and(|index| index.0 < committed))
 }
@@ -249,8 +249,8 @@ fn has_stale_read(net: &TestNetwork, node: u32, committed: u64) -> bool {
 fn early_read_is_stale() {
     let script = |bugs| {
         let mut net = with_leader(3, bugs);
-        net.propose(0, 1).expect("it leads");
-        // Only the leader knows that it is committed.
+        net.propose(0, 1).expect("the leader should accept the request");
+        // Only the leader learns that the entry is committed.
         for node in [1, 2] {
             net.deliver(0, node);
             net.deliver(node, 0);
@@ -279,13 +279,13 @@ fn early_read_is_stale() {
 fn reused_read_is_stale() {
     let script = |bugs| {
         let mut net = with_leader(3, bugs);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         net.read(0, 1, false);
         net.deliver_all();
         net.isolate(0);
         net.elect(1);
-        net.propose(1, 2).expect("it leads");
+        net.propose(1, 2).expect("the leader should accept the request");
         net.deliver_all();
         // The client reuses its token.
         net.read(0, 1, false);
@@ -304,13 +304,13 @@ fn lease_read_with_stopped_clock_is_stale() {
         let mut net =
             TestNetwork::with_config(3, |config| config.lease = Some(Duration::millis(100)));
         net.elect(0);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
         let then = net.now;
         net.isolate(0);
         net.elect(1);
-        net.propose(1, 2).expect("it leads");
+        net.propose(1, 2).expect("the leader should accept the request");
         net.deliver_all();
         if clock_stopped {
             net.now = then;

@@ -6,7 +6,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::NodeId;
 
-/// State digest, reporting node and trace event.
+/// State digest, reporting node and sequence number of the trace event.
 type StateReport = (u64, NodeId, u32);
 
 #[derive(Clone, Debug, Default)]
@@ -42,7 +42,7 @@ impl DigestHistory {
         let page =
             self.pages.partition_point(|page| page.last().is_none_or(|(end, _)| *end < index));
         let page = self.pages.get(page)?;
-        page.binary_search_by_key(&index, |(at, _)| *at).ok().map(|at| page[at].1)
+        page.binary_search_by_key(&index, |(key, _)| *key).ok().map(|position| page[position].1)
     }
 }
 
@@ -65,12 +65,12 @@ mod tests {
         assert_eq!(
             states.lookup_or_record(Index(4 * capacity - 2), report(1, 1)),
             None,
-            "nothing was shown there"
+            "no report was recorded at this index"
         );
         assert_eq!(
             states.lookup_or_record(Index(2 * capacity + 1), report(1, 1)),
             Some(report(2 * capacity + 1, 0))
         );
-        assert_eq!(states.lookup_or_record(Index(1), report(1, 1)), None, "that is too long ago");
+        assert_eq!(states.lookup_or_record(Index(1), report(1, 1)), None, "the report should be evicted");
     }
 }

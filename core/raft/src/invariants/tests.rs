@@ -20,6 +20,7 @@ impl Payload for Numbers {
     }
 }
 
+/// Feeds trace events to a checker, numbering them from 0. Entry ids are `(index, term)`.
 struct History {
     checker: RaftChecker,
     seq: u32,
@@ -34,8 +35,8 @@ impl History {
         history
     }
 
-    fn note(&mut self, node: u32, note: &RaftEvent<Numbers>) -> &mut Self {
-        self.checker.observe(Time(u64::from(self.seq)), self.seq, NodeId(node), note);
+    fn observe(&mut self, node: u32, event: &RaftEvent<Numbers>) -> &mut Self {
+        self.checker.observe(Time(u64::from(self.seq)), self.seq, NodeId(node), event);
         self.seq += 1;
         self
     }
@@ -47,7 +48,7 @@ impl History {
 
     fn became(&mut self, node: u32, role: Role, term: u32, last: (u64, u32)) -> &mut Self {
         let last = EntryId::new(Index(last.0), Term(last.1));
-        self.note(node, &RaftEvent::RoleChanged { role, term: Term(term), last })
+        self.observe(node, &RaftEvent::RoleChanged { role, term: Term(term), last })
     }
 
     fn leads(&mut self, node: u32, term: u32, last: (u64, u32)) -> &mut Self {
@@ -60,38 +61,38 @@ impl History {
 
     fn votes_as(&mut self, replica: u32, node: u32, to: u32, term: u32) -> &mut Self {
         let replica = ReplicaId(replica);
-        self.note(node, &RaftEvent::Voted { to: NodeId(to), term: Term(term), replica })
+        self.observe(node, &RaftEvent::Voted { to: NodeId(to), term: Term(term), replica })
     }
 
-    /// Entries as term and command.
+    /// Each entry is `(term, command)`.
     fn appends(&mut self, node: u32, after: u64, entries: &[(u32, u32)]) -> &mut Self {
         let entry =
             |(term, command): &(u32, u32)| Entry::new(Term(*term), EntryData::Command(*command));
         let entries = entries.iter().map(entry).collect();
-        self.note(node, &RaftEvent::Appended { after: Index(after), entries })
+        self.observe(node, &RaftEvent::Appended { after: Index(after), entries })
     }
 
     fn truncates(&mut self, node: u32, after: u64) -> &mut Self {
-        self.note(node, &RaftEvent::Truncated { after: Index(after) })
+        self.observe(node, &RaftEvent::Truncated { after: Index(after) })
     }
 
     fn commits(&mut self, node: u32, upto: u64) -> &mut Self {
-        self.note(node, &RaftEvent::Committed { upto: Index(upto), counted: None })
+        self.observe(node, &RaftEvent::Committed { upto: Index(upto), counted: None })
     }
 
     fn installs(&mut self, node: u32, entry_id: (u64, u32)) -> &mut Self {
         let entry_id = EntryId::new(Index(entry_id.0), Term(entry_id.1));
-        self.note(node, &RaftEvent::SnapshotInstalled { last_included: entry_id, digest: 1 })
+        self.observe(node, &RaftEvent::SnapshotInstalled { last_included: entry_id, digest: 1 })
     }
 
-    /// Each violation is paired with the earlier event that it contradicts.
+    /// Each invariant is paired with the sequence number of the earlier, conflicting event.
     #[track_caller]
     fn assert_violations(&self, expected: &[(RaftInvariant, Option<u32>)]) {
         let found: Vec<_> =
             self.checker.violations().iter().map(|v| (v.invariant, v.conflicting_seq)).collect();
         assert_eq!(found, expected, "{:#?}", self.checker.violations());
         if let Some(last) = self.checker.violations().last() {
-            assert_eq!(last.seq, self.seq - 1, "the event that broke it is the last one");
+            assert_eq!(last.seq, self.seq - 1, "the last event should cause the violation");
             assert!(last.message.starts_with(&format!("{}", last.node)), "{}", last.message);
         }
     }
@@ -114,7 +115,7 @@ fn rejects_double_vote_across_restart() {
     history.votes_as(7, 0, 2, 1).assert_violations(&[]);
     // The old replica id has already voted, despite the disk loss.
     let lost = RaftEvent::DiskLost { replica: ReplicaId(8), last: EntryId::default() };
-    history.note(0, &lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
+    history.observe(0, &lost).votes_as(7, 0, 2, 1).votes_as(8, 0, 1, 1).assert_violations(&[]);
     history.votes(0, 2, 1).assert_violations(&[(RaftInvariant::OneVote, Some(3))]);
 }
 
@@ -263,7 +264,7 @@ fn snapshot_covers_log_prefix() {
 fn counts_coverage() {
     let mut history = History::new(2);
     let members = Rc::new(
-        Membership::from_voters([NodeId(0)]).enter_joint(&[], true).expect("it has a voter"),
+        Membership::from_voters([NodeId(0)]).enter_joint(&[], true).expect("a voter should remain"),
     );
     let entry_id = EntryId::new(Index(1), Term(1));
     history.became(0, Role::PreCandidate, 0, (0, 0)).became(0, Role::Candidate, 1, (0, 0));
@@ -273,16 +274,16 @@ fn counts_coverage() {
         .leads(0, 1, (0, 0))
         .appends(0, 0, &[(1, 7)])
         .commits(0, 1);
-    history.note(0, &RaftEvent::Members { index: Index(1), members }).truncates(1, 0);
+    history.observe(0, &RaftEvent::Members { index: Index(1), members }).truncates(1, 0);
     history
-        .note(0, &RaftEvent::Compacted { last_included: entry_id, bytes: 3 })
-        .note(0, &RaftEvent::QuorumLost { term: Term(1) });
+        .observe(0, &RaftEvent::Compacted { last_included: entry_id, bytes: 3 })
+        .observe(0, &RaftEvent::QuorumLost { term: Term(1) });
     history
-        .note(0, &RaftEvent::SnapshotSent { to: NodeId(1), last_included: entry_id, bytes: 3 })
+        .observe(0, &RaftEvent::SnapshotSent { to: NodeId(1), last_included: entry_id, bytes: 3 })
         .installs(1, (1, 1));
     history
-        .note(0, &RaftEvent::Transferring { to: NodeId(1) })
-        .note(0, &RaftEvent::TransferAborted)
+        .observe(0, &RaftEvent::Transferring { to: NodeId(1) })
+        .observe(0, &RaftEvent::TransferAborted)
         .assert_violations(&[]);
     let expected = RaftCoverage {
         leaders: 1,

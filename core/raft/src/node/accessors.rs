@@ -66,7 +66,7 @@ impl<P: Payload> Node<P> {
         self.commit
     }
 
-    /// The last index handed to the owner.
+    /// The last index handed to the application.
     #[must_use]
     pub fn applied(&self) -> Index {
         self.applied
@@ -90,7 +90,7 @@ impl<P: Payload> Node<P> {
         self.memberships[at].1.clone()
     }
 
-    /// Responses received in the current election.
+    /// Responses in the current election: the voter and whether it granted its vote.
     #[must_use]
     pub fn votes(&self) -> &[(NodeId, bool)] {
         &self.votes
@@ -105,13 +105,13 @@ impl<P: Payload> Node<P> {
     #[must_use]
     pub fn election_deadline(&self) -> Option<Time> {
         (self.role != Role::Leader && self.is_promotable())
-            .then(|| self.election_timer.0 + self.election_timer.1)
+            .then(|| self.election_timer.started_at + self.election_timer.timeout)
     }
 
     /// On the local clock.
     #[must_use]
     pub fn election_timer_start(&self) -> Time {
-        self.election_timer.0
+        self.election_timer.started_at
     }
 
     /// Lease expiry on the local clock.
@@ -124,7 +124,7 @@ impl<P: Payload> Node<P> {
 
     #[must_use]
     pub fn transferee(&self) -> Option<NodeId> {
-        self.leader_state.transfer.map(|(to, _)| to)
+        self.leader_state.transfer.map(|transfer| transfer.to)
     }
 
     /// Time on the leader's clock as of which this node has every committed entry. For a leader,

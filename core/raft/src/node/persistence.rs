@@ -11,7 +11,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId};
 
 /// Queued and in-flight writes, and the effects that wait for them.
-// Laid out like `Node`: what a heartbeat needs comes first.
+// For cache locality, the fields that a heartbeat touches come first.
 #[derive(Clone, Debug)]
 #[repr(C)]
 pub(crate) struct WriteState<P: Payload> {

@@ -1,6 +1,6 @@
 //! Role transitions.
 
-use super::{LeaderState, Node, NodeContext, Role};
+use super::{ElectionTimer, LeaderState, Node, NodeContext, Role};
 use crate::entry::Payload;
 use crate::entry_id::Term;
 use crate::message::{RaftEvent, Timer};
@@ -10,7 +10,7 @@ impl<P: Payload> Node<P> {
     pub(crate) fn reset_election_timer(&mut self, ctx: &mut NodeContext<'_, P>) {
         let (low, high) = self.config.election_timeout;
         let timeout = Duration(ctx.rng.between(low.0, high.0));
-        self.election_timer = (ctx.now, timeout);
+        self.election_timer = ElectionTimer { started_at: ctx.now, timeout };
         ctx.set_timer(Timer::Election, timeout);
     }
 
@@ -73,6 +73,6 @@ impl<P: Payload> Node<P> {
         }
         self.set_leader(Some(leader));
         self.last_leader_contact = Some(ctx.now);
-        self.election_timer.0 = ctx.now;
+        self.election_timer.started_at = ctx.now;
     }
 }

@@ -9,7 +9,7 @@ fn three_node_cluster(entries: u32) -> TestNetwork {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     for number in 0..entries {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     net.heartbeat(0);
@@ -42,8 +42,8 @@ fn wiped_node_is_readmitted() {
     assert!(!net.node(2).needs_readmission() && net.node(2).is_promotable());
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     let learner = |note: &(u32, RaftEvent<Numbers>)| matches!(&note.1, RaftEvent::Members { members, .. } if members.learners == ids(&[2]));
-    assert!(net.events.iter().any(learner), "it learns before it votes");
-    // It stays that replica through a restart.
+    assert!(net.events.iter().any(learner), "node 2 should rejoin as a learner");
+    // The new replica id survives a restart.
     net.restart(2);
     assert!(!net.node(2).needs_readmission());
 }
@@ -53,10 +53,10 @@ fn wiped_node_is_excluded_from_quorums() {
     let mut net = three_node_cluster(3);
     net.isolate(1);
     wipe(&mut net, 2);
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     let commit = net.commit(0);
     run_heartbeats(&mut net, 2);
-    assert_eq!(net.commit(0), commit, "one of three is no majority, whatever node 2 stores");
+    assert_eq!(net.commit(0), commit, "the wiped node must not count toward the quorum");
     // Node 1 campaigns; only node 2 could vote, and must not.
     net.crash(0);
     net.heal();
@@ -82,8 +82,8 @@ fn leader_detects_lying_disk() {
     net.crash(2);
     net.nodes[2].durable.log.truncate(Index(4));
     net.start(2);
-    assert!(!net.node(2).needs_readmission(), "it cannot know");
-    net.propose(0, 9).expect("it leads");
+    assert!(!net.node(2).needs_readmission(), "the node cannot detect the loss itself");
+    net.propose(0, 9).expect("the leader should accept the request");
     let before = net.delivered;
     net.deliver_all();
     assert!(net.delivered - before < 30, "{} messages", net.delivered - before);
@@ -103,7 +103,7 @@ fn data_loss_notice_is_resent() {
     net.crash(2);
     net.nodes[2].durable.log.truncate(Index(4));
     net.start(2);
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     while let Some((from, to, message)) = net.in_flight.pop_front() {
         if !matches!(message.body, Body::DataLost) {
             net.deliver_message(from, to, message);
@@ -145,17 +145,17 @@ fn corruption_covered_by_snapshot_is_harmless() {
     let mut net = three_node_cluster(20);
     let applied = net.node(2).applied();
     net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
-    net.propose(0, 99).expect("it leads");
+    net.propose(0, 99).expect("the leader should accept the request");
     net.deliver_all();
     let base = net.nodes[2].durable.log.base().index;
-    assert!(base < applied, "entries are kept before the snapshot");
+    assert!(base < applied, "compaction should retain entries before the snapshot index");
     net.crash(2);
     net.nodes[2].durable.corruption.entries.push(base.next());
     net.start(2);
     assert!(!net.node(2).needs_readmission());
-    assert_eq!(net.last(2), net.last(0), "what stands behind the snapshot is whole");
+    assert_eq!(net.last(2), net.last(0), "entries after the snapshot should be intact");
     assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
-    net.propose(0, 100).expect("it leads");
+    net.propose(0, 100).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.nodes[2].durable.log, *net.node(2).log());
     assert_eq!(net.nodes[2].durable.log.last(), net.last(0));
@@ -170,7 +170,7 @@ fn recovery_reconciles_memory_and_disk() {
         if rng.bernoulli(500_000) {
             let applied = Index(rng.between(1, net.node(2).applied().0));
             net.step(2, |node, ctx| node.compact(applied, alloc::vec![1], ctx));
-            net.propose(0, 50).expect("it leads");
+            net.propose(0, 50).expect("the leader should accept the request");
             net.deliver_all();
         }
         net.crash(2);
@@ -198,7 +198,7 @@ fn recovery_reconciles_memory_and_disk() {
         assert_eq!(net.last(2), net.last(0), "{corruption:?}");
         assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]), "{corruption:?}");
     }
-    assert!(lost > 200 && intact > 200, "{lost} {intact}");
+    assert!(lost > 200 && intact > 200, "{lost} runs with data loss, {intact} without");
 }
 
 #[test]
@@ -216,7 +216,7 @@ fn any_subset_of_inflight_writes_may_survive() {
                 net.deliver_all();
             }
             net.heartbeat(0);
-            net.propose(0, number).expect("it leads");
+            net.propose(0, number).expect("the leader should accept the request");
             net.deliver_all();
         }
         let acked = net.nodes[1].durable.clone();
@@ -236,7 +236,7 @@ fn any_subset_of_inflight_writes_may_survive() {
         }
         net.nodes[1].unstall_disk();
         net.start(1);
-        assert!(!net.node(1).needs_readmission(), "nothing that was acknowledged is missing");
+        assert!(!net.node(1).needs_readmission(), "no acknowledged data should be lost");
         assert!(net.node(1).term() >= acked.hard_state.term);
         assert_eq!(net.nodes[1].durable.log, *net.node(1).log(), "{round}");
         run_heartbeats(&mut net, 4);
@@ -249,9 +249,9 @@ fn any_subset_of_inflight_writes_may_survive() {
 fn wiped_new_voter_does_not_block_joint_change() {
     let mut net = TestNetwork::new(5);
     net.elect(0);
-    net.propose(0, 7).expect("it leads");
+    net.propose(0, 7).expect("the leader should accept the request");
     net.deliver_all();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), &[], ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 4]), &[], ctx)).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 4]));
@@ -259,9 +259,9 @@ fn wiped_new_voter_does_not_block_joint_change() {
     wipe(&mut net, 3);
     // Bypass the catch-up phase.
     let changes = net.node(0).members().changes_to(&ids(&[0, 2, 3]), &[]);
-    net.step(0, |node, ctx| node.propose_membership_change(&changes, true, ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.propose_membership_change(&changes, true, ctx)).expect("the leader should accept the request");
     net.deliver_all();
-    assert!(net.node(0).members().is_joint(), "two of the three new ones do not count yet");
+    assert!(net.node(0).members().is_joint(), "the two wiped incoming voters must not count yet");
     run_heartbeats(&mut net, 8);
     let members = net.node(0).members().clone();
     assert!(!members.is_joint());
@@ -271,7 +271,7 @@ fn wiped_new_voter_does_not_block_joint_change() {
     // An outgoing voter's replica id cannot be replaced.
     let joint =
         members.enter_joint(&[crate::membership::MembershipChange::Remove(NodeId(0))], true);
-    let joint = joint.expect("two are left");
+    let joint = joint.expect("two voters should remain");
     assert_eq!(joint.with_incoming_replica(NodeId(2), ReplicaId(5)), None);
     assert_eq!(joint.replica_of(NodeId(2)), net.node(2).replica());
 }
@@ -290,7 +290,7 @@ fn outgoing_voter_keeps_replica_id() {
         ],
         true,
     );
-    let joint = joint.expect("others are left");
+    let joint = joint.expect("voters should remain");
     assert!(joint.outgoing.contains(&NodeId(2)));
     assert_eq!(joint.replica_of(NodeId(2)), replica);
 }
@@ -300,15 +300,15 @@ fn messages_to_old_replica_are_ignored() {
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 0);
     net.elect(0);
     for number in 0..4 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     net.compact(0);
-    net.propose(0, 8).expect("it leads");
+    net.propose(0, 8).expect("the leader should accept the request");
     net.deliver_all();
     let old_replica = ReplicaId::FIRST;
     let (term, last) = (net.node(0).term(), net.last(0));
-    let snapshot = net.node(0).snapshot.clone().expect("it was made");
+    let snapshot = net.node(0).snapshot.clone().expect("the leader should have a snapshot");
     let (entry, last_included) = (net.node(0).log().slice(Index(6), 100), snapshot.last_included);
     wipe(&mut net, 2);
     let late = [
@@ -331,7 +331,7 @@ fn messages_to_old_replica_are_ignored() {
         assert_eq!((net.last(2), net.commit(2)), (entry_id(0, 0), 0));
         assert_eq!((net.node(2).safe_time(), net.node(2).replica()), (None, replica));
         assert_eq!(net.role(2), Role::Follower);
-        assert!(net.in_flight.is_empty(), "there is nothing to answer");
+        assert!(net.in_flight.is_empty(), "the new replica should not reply");
     }
     // The leader learns the new id from heartbeat replies.
     run_heartbeats(&mut net, 8);
@@ -347,7 +347,7 @@ fn new_replica_id_is_durable_before_use() {
     net.stall_writes(2);
     net.start(2);
     let replica = net.node(2).replica();
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     run_heartbeats(&mut net, 3);
     assert!(net.node(2).log().last().index > Index(0));
     let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
@@ -376,14 +376,14 @@ fn crash_before_new_id_is_durable_does_not_hide_loss() {
     net.nodes[2].durable.log.truncate(Index(4));
     net.start(2);
     net.stall_writes(2);
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     run_heartbeats(&mut net, 2);
-    assert!(net.node(2).needs_readmission(), "it was told");
+    assert!(net.node(2).needs_readmission(), "the leader should have reported the loss");
     let data_lost = |net: &TestNetwork| {
         let peer = net.node(0).progress().iter().find(|(node, _)| *node == NodeId(2));
         peer.map(|(_, progress)| (progress.replica, progress.data_lost))
     };
-    assert_eq!(data_lost(&net), Some((ReplicaId::FIRST, true)), "nobody has heard the new name");
+    assert_eq!(data_lost(&net), Some((ReplicaId::FIRST, true)), "the leader should not know the new replica id");
     net.crash(2);
     net.nodes[2].unstall_disk();
     net.start(2);
@@ -403,7 +403,7 @@ fn follower_with_data_loss_confirms_nothing() {
     net.nodes[2].durable.log.truncate(Index(4));
     net.start(2);
     net.stall_writes(2);
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     net.deliver_all();
     net.read(0, 1, false);
     run_heartbeats(&mut net, 1);
@@ -413,7 +413,7 @@ fn follower_with_data_loss_confirms_nothing() {
     net.fire_timer(0, Timer::CheckQuorum);
     net.deliver_all();
     net.fire_timer(0, Timer::CheckQuorum);
-    assert_eq!(net.role(0), Role::Follower, "one of three hears itself alone");
+    assert_eq!(net.role(0), Role::Follower, "the leader has no active quorum");
 }
 
 /// The leader's match index describes the old replica, while a stale leader has given the new one
@@ -422,17 +422,17 @@ fn follower_with_data_loss_confirms_nothing() {
 fn heartbeat_to_old_replica_commits_nothing() {
     let mut net = TestNetwork::with_config(3, |config| config.check_quorum = false);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
     net.partition(&[0], &[1, 2]);
     net.elect(1);
-    net.propose(1, 7).expect("it leads");
+    net.propose(1, 7).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(1);
     let committed = net.last(1);
     assert_eq!(net.commit(2), committed.index.0);
     for number in 8..12 {
-        net.propose(0, number).expect("nobody has told it that it leads no more");
+        net.propose(0, number).expect("the stale leader should still accept proposals");
     }
     net.heal();
     net.isolate(1);
@@ -444,7 +444,7 @@ fn heartbeat_to_old_replica_commits_nothing() {
     net.drop_all();
     net.fire_timer(1, crate::Timer::Heartbeat);
     net.deliver(1, 2);
-    assert!(net.commit(2) < committed.index.0, "another entry is committed there");
+    assert!(net.commit(2) < committed.index.0, "the conflicting entry must not be committed");
     net.deliver_all();
     run_heartbeats(&mut net, 8);
     assert_eq!(theirs(&net), Some(committed.term));
@@ -460,7 +460,7 @@ fn wiped_node_with_higher_term_is_readmitted() {
     net.drop_all();
     assert_eq!((net.term(2), net.term(0)), (9, 1));
     run_heartbeats(&mut net, 1);
-    assert_eq!((net.role(0), net.term(0)), (Role::Follower, 9), "it takes nothing of term 1");
+    assert_eq!((net.role(0), net.term(0)), (Role::Follower, 9), "the rejection should carry the higher term");
     net.advance_time(Duration::seconds(1));
     net.elect(0);
     run_heartbeats(&mut net, 8);

@@ -15,7 +15,7 @@ fn starts_as_follower_with_random_timeout() {
         let mut net = TestNetwork::new(5);
         for _ in 0..40 {
             assert_eq!((net.role(node), net.term(node)), (Role::Follower, 0));
-            let timeout = net.node(node).election_deadline().expect("it may stand").since(net.now);
+            let timeout = net.node(node).election_deadline().expect("the node should be promotable").since(net.now);
             assert!(low <= timeout && timeout <= high, "{timeout}");
             timeouts.push(timeout);
             net.restart(node);
@@ -23,7 +23,7 @@ fn starts_as_follower_with_random_timeout() {
     }
     timeouts.sort_unstable();
     timeouts.dedup();
-    assert!(timeouts.len() > 150, "{} different waits of 200", timeouts.len());
+    assert!(timeouts.len() > 150, "only {} of 200 timeouts are distinct", timeouts.len());
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn all_roles_adopt_higher_term() {
 fn stale_term_messages_are_ignored() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.propose(0, 5).expect("it leads");
+    net.propose(0, 5).expect("the leader should accept the request");
     net.deliver_all();
     net.elect(1);
     let (term, last, commit) = (net.term(2), net.last(2), net.node(2).commit());
@@ -89,10 +89,10 @@ fn votes_once_per_term_across_restart() {
     let yes = Some(Body::Vote { pre: false, granted: true });
     let no = Some(Body::Vote { pre: false, granted: false });
     assert_eq!(answer(&mut net, 0, 1), yes);
-    assert_eq!(answer(&mut net, 1, 1), no, "who comes first is served");
-    assert_eq!(answer(&mut net, 0, 1), yes, "the same one is told again");
+    assert_eq!(answer(&mut net, 1, 1), no, "the node already voted in this term");
+    assert_eq!(answer(&mut net, 0, 1), yes, "a repeated request should be granted");
     net.restart(2);
-    assert_eq!(answer(&mut net, 1, 1), no, "and after a fall");
+    assert_eq!(answer(&mut net, 1, 1), no, "the vote should survive a restart");
     assert_eq!(answer(&mut net, 1, 2), yes);
 }
 
@@ -123,7 +123,7 @@ fn vote_requires_up_to_date_log() {
 
 #[test]
 fn every_pattern_of_votes_decides_in_one_round() {
-    // 0: no, 1: yes, 2: silent.
+    // Each base-3 digit of `pattern` is one peer's response: 0 denies, 1 grants, 2 is no reply.
     for size in [1_u32, 3, 5] {
         for pattern in 0..3_u32.pow(size - 1) {
             let mut net = TestNetwork::with_config(size, |config| config.pre_vote = false);
@@ -160,7 +160,7 @@ fn a_split_vote_ends_in_the_next_term() {
     net.deliver(0, 2);
     net.deliver(1, 3);
     net.deliver_all();
-    assert_eq!(net.leaders(), [], "two votes each");
+    assert_eq!(net.leaders(), [], "each candidate has only two of four votes");
     assert_eq!((net.term(0), net.term(1)), (1, 1));
     net.elect(0);
     assert_eq!(net.term(0), 2);
@@ -194,7 +194,7 @@ fn duelling_candidates_end_with_one_leader() {
     net.fire_timer(0, Timer::Election);
     net.fire_timer(2, Timer::Election);
     net.deliver_all();
-    assert_eq!(net.leaders(), [0], "node 1 has heard it first");
+    assert_eq!(net.leaders(), [0], "node 0's request reached node 1 first");
     assert_eq!(net.role(2), Role::Candidate);
     net.heal();
     net.heartbeat(0);
@@ -204,7 +204,7 @@ fn duelling_candidates_end_with_one_leader() {
 #[test]
 fn a_new_leader_overwrites_newer_entries_that_are_not_committed() {
     for pre_vote in [false, true] {
-        // n0 has led in term 1, n3 alone in term 2 and n4 in term 3; n0 to n2 are a majority.
+        // Only n3 has entries of term 2, and only n4 of term 3; n0 to n2 form a majority.
         let logs: [&[u32]; 5] = [&[1], &[1], &[1], &[1, 2, 2], &[1, 3]];
         let mut net = TestNetwork::from_logs(&logs, |config| config.pre_vote = pre_vote);
         net.partition(&[3, 4], &[0, 1, 2]);
@@ -233,13 +233,13 @@ fn late_self_vote_is_ignored() {
     net.stall_writes(0);
     net.expire_election_timer(0);
     assert_eq!(net.role(0), Role::Candidate);
-    assert_eq!(net.node(0).votes(), [], "its own vote is on its way to the disk");
-    // Another leads in the same term.
+    assert_eq!(net.node(0).votes(), [], "the self-vote is not yet durable");
+    // Node 1 wins the same term.
     net.inject(1, 0, 1, Body::Heartbeat { commit: entry_id(0, 0), round: 1, timestamp: net.now });
     net.resume_writes(0);
     assert_eq!(net.role(0), Role::Follower);
     net.inject(2, 0, 1, Body::Vote { pre: false, granted: true });
-    assert_eq!(net.role(0), Role::Follower, "nor does a late vote of another");
+    assert_eq!(net.role(0), Role::Follower, "a peer's late vote should also be ignored");
     // The previous term's self-vote becomes durable during the next candidacy.
     let mut net = TestNetwork::with_config(3, |config| config.pre_vote = false);
     net.stall_writes(0);
@@ -257,14 +257,14 @@ fn write_completed_in_later_term_is_ignored() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.stall_writes(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.drop_all();
     let entry = crate::Entry::new(Term(2), crate::EntryData::Command(9));
     let prev = net.node(0).log().last();
     let prev = entry_id(prev.index.0 - 1, 1);
     let body = Body::Append { prev, entries: Rc::new([entry]), commit: Index(0), acked: false };
     net.inject(1, 0, 2, body);
-    assert_eq!(net.last(0), entry_id(2, 2), "another leader has overwritten it");
+    assert_eq!(net.last(0), entry_id(2, 2), "the new leader should overwrite the entry");
     net.advance_time(Duration::seconds(1));
     net.drop_all();
     // Campaign again while writes from earlier terms are still in flight.
@@ -286,7 +286,7 @@ fn non_voters_do_not_campaign() {
     let mut net = TestNetwork::new(4);
     net.elect(0);
     let (voters, learners) = (ids(&[0, 1]), ids(&[2]));
-    net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&voters, &learners, ctx)).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.node(2).members().learners, learners);
@@ -309,12 +309,12 @@ fn non_voters_do_not_campaign() {
 fn unapplied_membership_blocks_campaign() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), &ids(&[3]), ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1, 2]), &ids(&[3]), ctx)).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     // Simulate a committed but unapplied change.
     let test_node = &mut net.nodes[1];
-    let node = test_node.node.as_mut().expect("it runs");
+    let node = test_node.node.as_mut().expect("the node should be running");
     let since = node.membership_index();
     assert!(since > Index(0) && node.commit() >= since);
     node.applied = since.prev();
@@ -322,7 +322,7 @@ fn unapplied_membership_blocks_campaign() {
     let mut effects = Vec::new();
     let mut rng = shardlab_base::Rng::derive(1, 1);
     let mut ctx = shardlab_base::machine::Context::new(NodeId(1), net.now, &mut rng, &mut effects);
-    let node = net.nodes[1].node.as_mut().expect("it runs");
+    let node = net.nodes[1].node.as_mut().expect("the node should be running");
     node.on_timer(Timer::Election, &mut ctx);
     assert_eq!(node.role(), Role::Follower);
     while node.next_committed().is_some() {}
@@ -341,7 +341,7 @@ fn removed_voter_may_campaign_until_commit() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.partition(&[1, 2], &[0]);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), &[], ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[1, 2]), &[], ctx)).expect("the leader should accept the request");
     net.deliver_all();
     // The isolated leader steps down with the longest log.
     net.fire_timer(0, Timer::CheckQuorum);
@@ -354,8 +354,8 @@ fn removed_voter_may_campaign_until_commit() {
     let led = |note: &(u32, RaftEvent<Numbers>)| {
         matches!(note, (0, RaftEvent::RoleChanged { role: Role::Leader, term: Term(2), .. }))
     };
-    assert!(net.events.iter().any(led), "it has led once more");
-    assert_eq!(net.role(0), Role::Follower, "once that is committed it does not belong");
+    assert!(net.events.iter().any(led), "node 0 should be re-elected");
+    assert_eq!(net.role(0), Role::Follower, "node 0 should step down once its removal commits");
     assert_eq!(net.commit(1), net.last(0).index.0);
     net.elect(1);
     assert!(!net.node(0).is_promotable());

@@ -24,13 +24,13 @@ fn probe_sends_one_append_at_a_time() {
     assert!(!progress.is_paused(9, 999));
     progress.on_append_sent(Index(7), 10);
     assert!(progress.is_paused(9, 999));
-    assert_eq!(progress.next, Index(5), "until it is known where they agree");
+    assert_eq!(progress.next, Index(5), "probing should not advance the next index");
     assert!(progress.on_reject(Index(4), Index(2)));
     assert_eq!((progress.next, progress.is_paused(9, 999)), (Index(3), false));
     progress.on_append_sent(Index(7), 10);
     assert!(
         !progress.on_reject(Index(4), Index(1)),
-        "a late refusal of an older try changes nothing"
+        "a stale rejection should be ignored"
     );
     assert!(progress.on_ack(Index(7)));
     assert_eq!((progress.next, &progress.state), (Index(8), &ProgressState::Replicate));
@@ -43,13 +43,13 @@ fn window_limits_appends_and_bytes() {
         assert!(!progress.is_paused(3, 1_000));
         progress.on_append_sent(Index(at), 100);
     }
-    assert!(progress.is_paused(3, 1_000), "three are on their way");
-    assert!(progress.is_paused(9, 300), "so many bytes are");
+    assert!(progress.is_paused(3, 1_000), "the append limit is reached");
+    assert!(progress.is_paused(9, 300), "the byte limit is reached");
     assert!(!progress.is_paused(9, 301));
     assert!(progress.on_ack(Index(3)));
-    assert_eq!(progress.inflight_count(), 1, "an answer frees all that it is about");
+    assert_eq!(progress.inflight_count(), 1, "acks are cumulative");
     assert!(!progress.is_paused(3, 1_000));
-    assert!(!progress.on_ack(Index(2)), "an old answer is no news");
+    assert!(!progress.on_ack(Index(2)), "a stale ack should not advance the match index");
     assert_eq!((progress.matched, progress.inflight_count()), (Index(3), 1));
 }
 
@@ -62,7 +62,7 @@ fn heartbeat_reply_frees_one_slot() {
     progress.on_heartbeat_reply(3, 1_000, Index(4));
     assert_eq!((progress.inflight_count(), progress.is_paused(3, 1_000)), (2, false));
     progress.on_heartbeat_reply(3, 1_000, Index(4));
-    assert_eq!(progress.inflight_count(), 2, "and none of one that is not full");
+    assert_eq!(progress.inflight_count(), 2, "no slot should be freed unless the window is full");
     let mut probe = TestProgress::new(crate::ReplicaId::FIRST, Index(5));
     probe.on_append_sent(Index(5), 10);
     probe.on_heartbeat_reply(3, 1_000, Index(9));
@@ -75,7 +75,7 @@ fn acks_reopen_window() {
     net.elect(0);
     net.partition(&[0], &[2]);
     for number in 0..6 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
     }
     let appends = |net: &TestNetwork| {
         net.between(0, 1).iter().filter(|it| matches!(it.body, Body::Append { .. })).count()
@@ -93,13 +93,13 @@ fn acks_reopen_window() {
 fn a_lost_append_is_found_by_the_next_heartbeat() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.drop_all();
-    net.propose(0, 2).expect("it leads");
-    net.take(0, 1).expect("it was sent");
+    net.propose(0, 2).expect("the leader should accept the request");
+    net.take(0, 1).expect("an append should be in flight");
     net.deliver_all();
-    assert_eq!(net.commit(0), 3, "node 2 has refused the second and got both");
-    assert_eq!(net.last(1), entry_id(1, 1), "node 1 has got neither");
+    assert_eq!(net.commit(0), 3, "node 2 should reject the second append, then receive both");
+    assert_eq!(net.last(1), entry_id(1, 1), "node 1 should have neither entry");
     net.heartbeat(0);
     assert_eq!(net.last(1), net.last(0));
 }
@@ -124,7 +124,7 @@ fn stale_rejection_is_ignored() {
     assert_eq!(progress.state, ProgressState::Replicate);
     progress.on_append_sent(Index(3), 10);
     progress.on_append_sent(Index(4), 10);
-    assert!(progress.on_reject(Index(3), Index(2)), "one was lost on its way");
+    assert!(progress.on_reject(Index(3), Index(2)), "a rejection above the match index reveals a lost append");
     assert_eq!(progress.next, Index(3));
     assert_eq!(progress.state, ProgressState::Probe { paused: false });
 }
@@ -153,7 +153,7 @@ fn retained_entries_avoid_snapshot() {
         net.elect(0);
         net.isolate(2);
         for number in 0..8 {
-            net.propose(0, number).expect("it leads");
+            net.propose(0, number).expect("the leader should accept the request");
             net.deliver_all();
         }
         net.compact(0);
@@ -163,6 +163,6 @@ fn retained_entries_avoid_snapshot() {
         }
         assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
         let sent = |note: &&(u32, _)| matches!(note.1, crate::RaftEvent::SnapshotSent { .. });
-        assert_eq!(net.events.iter().filter(sent).count(), snapshots, "{retained} kept");
+        assert_eq!(net.events.iter().filter(sent).count(), snapshots, "{retained} retained entries");
     }
 }

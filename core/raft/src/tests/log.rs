@@ -13,7 +13,7 @@ fn entries(terms: &[u32]) -> Rc<[Entry<Numbers>]> {
     terms.iter().map(|term| Entry::new(Term(*term), EntryData::Command(*term))).collect()
 }
 
-/// Figure 8 of the paper: n0 and n1 hold an entry of term 2, and n4 has led alone in term 3.
+/// Figure 8 of the paper: n0 and n1 hold an entry of term 2; only n4 holds one of term 3.
 const FIGURE_8: [&[u32]; 5] = [&[1, 2], &[1, 2], &[1], &[1], &[1, 3]];
 
 #[test]
@@ -25,7 +25,7 @@ fn an_entry_of_an_old_term_is_not_committed_by_counting() {
         net.restart(node as u32);
     }
     net.expire_election_timer(0);
-    // Votes, and then the old entry alone: the leader's own is still on its way.
+    // Deliver the votes, then acknowledge only the old entry, not the leader's no-op.
     for node in [1, 2] {
         net.deliver(0, node);
         net.deliver(node, 0);
@@ -34,11 +34,11 @@ fn an_entry_of_an_old_term_is_not_committed_by_counting() {
     net.drop_all();
     net.inject(1, 0, 4, Body::Appended { upto: Index(2) });
     net.inject(2, 0, 4, Body::Appended { upto: Index(2) });
-    assert_eq!(net.commit(0), 0, "a majority holds the entry of term 2, and it may still be lost");
+    assert_eq!(net.commit(0), 0, "an old-term entry on a majority may still be overwritten");
     net.inject(1, 0, 4, Body::Appended { upto: Index(3) });
-    assert_eq!(net.commit(0), 0, "two of five");
+    assert_eq!(net.commit(0), 0, "only two of five nodes have the no-op");
     net.inject(2, 0, 4, Body::Appended { upto: Index(3) });
-    assert_eq!(net.commit(0), 3, "with its own entry everything before it is committed");
+    assert_eq!(net.commit(0), 3, "committing the no-op commits all earlier entries");
 }
 
 #[test]
@@ -54,7 +54,7 @@ fn divergent_logs_converge() {
         &[1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3],
     ];
     for shape in followers {
-        // A third node agrees with the leader, so that it is elected.
+        // A third node has the leader's log and supplies the deciding vote.
         let mut net = TestNetwork::from_logs(&[leader, shape, leader], |_| {});
         for node in &mut net.nodes {
             node.durable.hard_state.term = Term(7);
@@ -113,7 +113,7 @@ fn backtracking_takes_few_round_trips() {
         rejections += u32::from(matches!(message.body, Body::Rejected { .. }));
         again.deliver_message(from, to, message);
     }
-    assert!((1..=14).contains(&rejections), "{rejections} for 300 entries of 6 terms each");
+    assert!((1..=14).contains(&rejections), "{rejections} rejections for 300 entries across 6 terms");
 }
 
 #[test]
@@ -163,10 +163,10 @@ fn tolerates_duplicate_and_delayed_messages() {
 fn stale_append_does_not_truncate() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     let old = net.between(0, 1)[0].clone();
     net.deliver_all();
-    net.propose(0, 2).expect("it leads");
+    net.propose(0, 2).expect("the leader should accept the request");
     net.deliver_all();
     let before = net.last(1);
     net.deliver_message(0, 1, old);
@@ -191,17 +191,18 @@ fn follower_commit_is_bounded_and_monotonic() {
     assert_eq!(net.commit(0), 2);
     net.inject(1, 0, 1, Body::Heartbeat { commit: entry_id(1, 1), round: 0, timestamp: net.now });
     assert_eq!((net.commit(0), net.node(0).safe_time()), (2, Some(net.now)));
-    // The leader says what was acknowledged; a disk that lied does not hold it.
+    // The heartbeat names an acknowledged entry that the follower's disk has lost.
     net.inject(1, 2, 1, Body::Heartbeat { commit: entry_id(9, 1), round: 0, timestamp: net.now });
     assert_eq!((net.commit(2), net.node(2).safe_time()), (0, None));
     let mut net = TestNetwork::from_logs(&[&[1, 1], &[1, 2], &[1, 2]], |_| {});
     net.inject(1, 0, 2, Body::Heartbeat { commit: entry_id(2, 2), round: 0, timestamp: net.now });
-    assert_eq!((net.commit(0), net.node(0).safe_time()), (0, None), "it holds another entry there");
+    assert_eq!((net.commit(0), net.node(0).safe_time()), (0, None), "the follower has a conflicting entry at that index");
     net.inject(1, 0, 2, Body::Heartbeat { commit: entry_id(1, 1), round: 0, timestamp: net.now });
     assert_eq!((net.commit(0), net.node(0).safe_time()), (1, Some(net.now)));
 }
 
-/// If too many disks lie, a node whose committed entries conflict with the leader's halts.
+/// If a quorum loses synced writes, a node whose committed entries conflict with the leader's
+/// halts.
 #[test]
 fn committed_entries_are_never_truncated() {
     let mut net = TestNetwork::from_logs(&[&[1, 1, 1], &[1, 1], &[1]], |_| {});
@@ -226,12 +227,12 @@ fn committed_entries_are_never_truncated() {
 fn late_ack_receives_commit_index() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver(0, 1);
     net.deliver(1, 0);
     assert_eq!(net.commit(0), 2);
     net.deliver_all();
-    assert_eq!((net.commit(1), net.commit(2)), (2, 2), "without a heartbeat");
+    assert_eq!((net.commit(1), net.commit(2)), (2, 2), "followers should commit without waiting for a heartbeat");
 }
 
 #[test]
@@ -239,13 +240,13 @@ fn restart_restores_persistent_state() {
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 1);
     net.elect(0);
     for number in 0..6 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     for node in 0..3 {
         net.compact(node);
     }
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     net.deliver_all();
     let before: Vec<_> = (0..3)
         .map(|node| {
@@ -258,7 +259,7 @@ fn restart_restores_persistent_state() {
         let n = net.node(node);
         let after = (n.term(), n.vote(), n.log().clone(), n.members().clone());
         assert_eq!(after, before[node as usize]);
-        assert_eq!(n.commit(), Index(7), "what the snapshot stands for is committed");
+        assert_eq!(n.commit(), Index(7), "entries covered by the snapshot are committed");
     }
     net.elect(1);
     net.heartbeat(1);
@@ -274,7 +275,7 @@ fn unsynced_entries_are_resent() {
     net.elect(0);
     net.stall_writes(1);
     for number in 0..4 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     net.complete_write(1);
@@ -298,18 +299,18 @@ fn uncommitted_bytes_are_bounded() {
         accepted += 1;
         assert!(accepted < 50);
     }
-    assert_eq!(accepted, 6, "20 bytes each, the last one begins within the bound");
+    assert_eq!(accepted, 6, "at 20 bytes each, the sixth entry is the first to exceed the limit");
     assert_eq!(net.propose(0, 99), Err(RaftError::Full));
     net.heal();
     net.heartbeat(0);
     net.heartbeat(0);
-    assert_eq!(net.propose(0, 7).map(|it| it.index), Ok(Index(8)), "what is committed frees room");
-    // One entry may be larger than the bound if nothing waits.
+    assert_eq!(net.propose(0, 7).map(|it| it.index), Ok(Index(8)), "committing should free capacity");
+    // An oversized entry is accepted if nothing else is uncommitted.
     let mut net = TestNetwork::with_config(3, |config| config.max_uncommitted_bytes = 1);
     net.elect(0);
     assert!(net.propose(0, 1).is_ok());
     assert_eq!(net.propose(0, 2), Err(RaftError::Full));
-    // Another leader counts anew.
+    // A new leader recomputes the uncommitted bytes.
     net.deliver_all();
     net.elect(1);
     assert!(net.propose(1, 3).is_ok());
@@ -339,17 +340,17 @@ fn overwritten_write_is_not_acked_in_new_term() {
     net.inject(0, 1, 1, append(1));
     net.inject(2, 1, 2, append(2));
     net.inject(0, 1, 3, append(1));
-    assert_eq!(net.last(1), entry_id(2, 1), "in memory it is as the last one wanted");
+    assert_eq!(net.last(1), entry_id(2, 1), "the in-memory log should reflect the last append");
     net.drop_all();
     for _ in 0..2 {
         net.complete_write(1);
         for (_, to, message) in core::mem::take(&mut net.in_flight) {
-            // An answer of an older term says nothing to the leader of a newer one.
+            // These acks carry older terms, so the term 3 leader ignores them.
             assert!(message.term < Term(3), "{to} {message:?}");
         }
     }
     net.resume_writes(1);
-    let last = net.take(1, 0).expect("the last one is acknowledged");
+    let last = net.take(1, 0).expect("the last append should be acknowledged");
     assert_eq!((last.term, last.body), (Term(3), Body::Appended { upto: Index(2) }));
     assert_eq!(net.nodes[1].durable.log.last(), entry_id(2, 1));
 }
@@ -375,9 +376,9 @@ fn ack_waits_for_writes_without_issuing_any() {
     // A duplicate append and a probe both depend on in-flight writes.
     net.inject(0, 1, 1, append(1, &[1]));
     net.inject(0, 1, 1, append(3, &[]));
-    assert_eq!((net.writes(1), acked(&mut net)), (2, None), "and no write of nothing");
+    assert_eq!((net.writes(1), acked(&mut net)), (2, None), "no empty write should be issued");
     net.complete_write(1);
-    assert_eq!(acked(&mut net), Some(Body::Appended { upto: Index(2) }), "the first write");
+    assert_eq!(acked(&mut net), Some(Body::Appended { upto: Index(2) }), "the first write should be acknowledged");
     assert_eq!(acked(&mut net), None);
     net.complete_write(1);
     let rest = [3, 2, 3].map(|upto| Some(Body::Appended { upto: Index(upto) }));
@@ -432,7 +433,7 @@ fn reelected_leader_ignores_truncated_writes() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.stall_writes(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.drop_all();
     net.inject(
         1,
@@ -456,7 +457,7 @@ fn reelected_leader_ignores_truncated_writes() {
     net.inject(1, 0, 3, Body::Vote { pre: false, granted: true });
     assert_eq!(net.role(0), Role::Leader);
     assert_eq!(net.terms(0), [1, 2, 3]);
-    assert_eq!(net.commit(0), 1, "nobody else has acknowledged anything of this term");
+    assert_eq!(net.commit(0), 1, "no follower has acknowledged an entry of this term");
 }
 
 #[test]
@@ -466,15 +467,15 @@ fn an_entry_goes_to_each_node_once_and_costs_few_messages() {
     net.heartbeat(0);
     for number in 0..10 {
         net.delivered = 0;
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         let bytes: u64 = net.in_flight.iter().map(|wire| wire.2.bytes()).sum();
-        assert_eq!(bytes, 2 * (32 + 16 + 4), "each entry once to each");
+        assert_eq!(bytes, 2 * (32 + 16 + 4), "one message header, entry header and command per follower");
         net.deliver_all();
-        assert_eq!(net.delivered, 6, "two appends, two answers, two notices");
+        assert_eq!(net.delivered, 6, "two appends, two acks and two commit notifications");
     }
-    // A handful costs no more than one.
+    // A batch takes as many messages as a single entry.
     net.delivered = 0;
-    net.step(0, |node, ctx| node.propose((0..64).collect(), ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.propose((0..64).collect(), ctx)).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.delivered, 6);
 }
@@ -486,12 +487,12 @@ fn a_minority_commits_nothing_and_yields() {
     net.partition(&[0, 1], &[2, 3, 4]);
     let commit = net.commit(0);
     for number in 0..5 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     assert_eq!(net.commit(0), commit);
     net.elect(2);
-    net.propose(2, 77).expect("it leads");
+    net.propose(2, 77).expect("the leader should accept the request");
     net.deliver_all();
     net.heal();
     net.heartbeat(2);
@@ -512,7 +513,7 @@ fn log_handles_boundary_indexes() {
         assert_eq!(log.term(Index(index)), term.map(Term));
     }
     assert!(log.get(Index(0)).is_none() && log.get(Index(6)).is_none());
-    assert_eq!(log.slice(Index(2), 0).len(), 1, "at least one");
+    assert_eq!(log.slice(Index(2), 0).len(), 1, "a slice holds at least one entry");
     assert_eq!(log.slice(Index(2), 40).len(), 2);
     assert_eq!(log.slice(Index(2), 1_000).len(), 4);
     assert_eq!(log.slice(Index(9), 1_000).len(), 0);
@@ -523,9 +524,9 @@ fn log_handles_boundary_indexes() {
     assert_eq!((log.term(Index(2)), log.term(Index(3))), (None, Some(Term(2))));
     assert_eq!(log.slice(Index(2), 1_000).len(), 0);
     log.compact(Index(9));
-    assert_eq!(log.base(), entry_id(3, 2), "what is not there cannot be let go");
+    assert_eq!(log.base(), entry_id(3, 2), "compacting past the end should do nothing");
     log.truncate(Index(1));
-    assert_eq!(log.last(), entry_id(3, 2), "a snapshot is not cut off");
+    assert_eq!(log.last(), entry_id(3, 2), "truncation should stop at the base");
     assert_eq!(log.bytes(), 0);
     log.reset(entry_id(7, 6));
     assert_eq!((log.last(), log.is_empty()), (entry_id(7, 6), true));
@@ -555,7 +556,7 @@ fn truncation_reverts_membership() {
     net.elect(0);
     net.isolate(0);
     net.step(0, |node, ctx| node.reconfigure(&super::net::ids(&[0, 1]), &[], ctx))
-        .expect("it leads");
+        .expect("the leader should accept the request");
     assert_eq!(net.node(0).members().voters.len(), 2);
     net.elect(1);
     net.heal();

@@ -36,10 +36,10 @@ fn changes_are_serial_and_need_commit_in_term() {
         }
     }
     assert_eq!(net.role(0), Role::Leader);
-    assert_eq!(change(&mut net, 0, &[0, 1], &[]), Err(RaftError::Busy), "it is too new");
+    assert_eq!(change(&mut net, 0, &[0, 1], &[]), Err(RaftError::Busy), "the leader has not yet committed in its term");
     net.deliver_all();
     assert!(change(&mut net, 0, &[0, 1, 2], &[3]).is_ok());
-    assert_eq!(change(&mut net, 0, &[0, 1], &[]), Err(RaftError::Busy), "one is under way");
+    assert_eq!(change(&mut net, 0, &[0, 1], &[]), Err(RaftError::Busy), "another change is pending");
     net.deliver_all();
     assert!(change(&mut net, 0, &[0, 1], &[]).is_ok());
     assert!(matches!(change(&mut net, 1, &[0], &[]), Err(RaftError::NotLeader(_))));
@@ -49,7 +49,7 @@ fn changes_are_serial_and_need_commit_in_term() {
 fn new_leader_inherits_pending_change() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    change(&mut net, 0, &[0, 1, 2], &[3]).expect("it leads");
+    change(&mut net, 0, &[0, 1, 2], &[3]).expect("the leader should accept the request");
     net.deliver(0, 1);
     net.crash(0);
     net.drop_all();
@@ -76,9 +76,9 @@ fn simple_changes_add_and_remove_voter() {
     let mut net = TestNetwork::new(3);
     let four = add_node(&mut net);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
-    change(&mut net, 0, &[0, 1, 2, four], &[]).expect("it leads");
+    change(&mut net, 0, &[0, 1, 2, four], &[]).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.nodes[3].applied, [1]);
@@ -87,12 +87,12 @@ fn simple_changes_add_and_remove_voter() {
             |(_, note)| matches!(note, RaftEvent::Members { members, .. } if members.is_joint())
         )
     );
-    change(&mut net, 0, &[0, 1, 2], &[]).expect("it leads");
+    change(&mut net, 0, &[0, 1, 2], &[]).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.node(0).members().voters, ids(&[0, 1, 2]));
-    net.propose(0, 2).expect("it leads");
+    net.propose(0, 2).expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(net.nodes[3].applied, [1], "who is gone is told nothing");
+    assert_eq!(net.nodes[3].applied, [1], "a removed node should receive no entries");
 }
 
 #[test]
@@ -100,10 +100,10 @@ fn a_smaller_quorum_commits_what_waited_for_the_larger() {
     let mut net = TestNetwork::new(2);
     net.elect(0);
     net.isolate(1);
-    change(&mut net, 0, &[0], &[]).expect("it leads");
+    change(&mut net, 0, &[0], &[]).expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(net.commit(0), 2, "its own disk is the majority of the new members");
-    net.propose(0, 8).expect("it leads");
+    assert_eq!(net.commit(0), 2, "the leader alone is a quorum of the new membership");
+    net.propose(0, 8).expect("the leader should accept the request");
     assert_eq!(net.commit(0), 3);
 }
 
@@ -111,11 +111,11 @@ fn a_smaller_quorum_commits_what_waited_for_the_larger() {
 fn a_leader_that_removes_itself_leads_until_that_is_committed() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    change(&mut net, 0, &[1, 2], &[]).expect("it leads");
+    change(&mut net, 0, &[1, 2], &[]).expect("the leader should accept the request");
     assert_eq!(net.role(0), Role::Leader);
     net.deliver(0, 1);
     net.deliver(1, 0);
-    assert_eq!((net.role(0), net.commit(0)), (Role::Leader, 1), "its own disk does not count");
+    assert_eq!((net.role(0), net.commit(0)), (Role::Leader, 1), "the removed leader must not count itself");
     net.deliver_all();
     assert_eq!(net.role(0), Role::Follower);
     net.elect(1);
@@ -127,18 +127,18 @@ fn joint_change_auto_leaves_and_replaces_leader() {
     let mut net = TestNetwork::new(3);
     let new = [add_node(&mut net), add_node(&mut net), add_node(&mut net)];
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
-    change(&mut net, 0, &new, &[]).expect("it leads");
+    change(&mut net, 0, &new, &[]).expect("the leader should accept the request");
     let members = net.node(0).members().clone();
     assert_eq!((members.voters.clone(), members.learners.clone()), (ids(&[0, 1, 2]), ids(&new)));
-    assert!(!members.is_joint(), "they learn before they count");
+    assert!(!members.is_joint(), "new voters should first catch up as learners");
     net.deliver_all();
     let joint = |(node, note): &(u32, _)| matches!(note, RaftEvent::Members { members, .. } if *node == 0 && members.is_joint());
     assert!(net.events.iter().any(joint));
-    assert_eq!(net.role(0), Role::Follower, "it does not belong any more");
+    assert_eq!(net.role(0), Role::Follower, "the removed leader should step down");
     net.elect(new[0]);
-    net.propose(new[0], 2).expect("it leads");
+    net.propose(new[0], 2).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(new[0]);
     for node in new {
@@ -158,12 +158,12 @@ fn joint_change_waits_for_explicit_leave() {
         MembershipChange::Remove(NodeId(2)),
     ];
     net.step(0, |node, ctx| node.propose_membership_change(&changes, false, ctx))
-        .expect("it leads");
-    // Nobody answers for the new half yet.
+        .expect("the leader should accept the request");
+    // Node 3 is not running yet, so the incoming voters have no majority.
     net.deliver_all();
     let four = add_node(&mut net);
     let leave = |net: &mut TestNetwork| net.step(0, Node::leave_joint);
-    assert_eq!(leave(&mut net), Err(RaftError::Busy), "both halves must have agreed");
+    assert_eq!(leave(&mut net), Err(RaftError::Busy), "the joint membership is not yet committed");
     net.heartbeat(0);
     net.heartbeat(0);
     assert!(net.node(0).members().is_joint() && net.commit(0) == net.last(0).index.0);
@@ -184,7 +184,7 @@ fn both_halves_must_agree_on_entries_votes_and_reads() {
         .chain([1, 2].map(|node| MembershipChange::Remove(NodeId(node))))
         .collect();
     net.step(0, |node, ctx| node.propose_membership_change(&changes, false, ctx))
-        .expect("it leads");
+        .expect("the leader should accept the request");
     for _ in 0..3 {
         net.heartbeat(0);
     }
@@ -194,7 +194,7 @@ fn both_halves_must_agree_on_entries_votes_and_reads() {
         net.partition(&others, silent);
         let commit = net.commit(0);
         let reads = net.nodes[0].reads.len();
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         net.read(0, 7, false);
         net.deliver_all();
@@ -202,7 +202,7 @@ fn both_halves_must_agree_on_entries_votes_and_reads() {
         assert_eq!(net.nodes[0].reads.len() > reads, agreed, "{silent:?}");
         net.fire_timer(0, Timer::CheckQuorum);
         net.fire_timer(0, Timer::CheckQuorum);
-        assert!(net.role(0) == Role::Follower, "nobody was heard since");
+        assert!(net.role(0) == Role::Follower, "no peer responded between the two quorum checks");
         net.expire_election_timer(0);
         net.deliver_all();
         assert_eq!(net.role(0) == Role::Leader, agreed, "{silent:?}");
@@ -222,14 +222,14 @@ fn a_demoted_voter_waits_for_the_end_of_the_change() {
     net.elect(0);
     let changes = [MembershipChange::Learner(NodeId(2)), MembershipChange::Voter(NodeId(3))];
     net.step(0, |node, ctx| node.propose_membership_change(&changes, false, ctx))
-        .expect("it leads");
+        .expect("the leader should accept the request");
     let members = net.node(0).members().clone();
     assert_eq!(members.learners_next, ids(&[2]));
     assert!(members.is_voter(NodeId(2)));
     add_node(&mut net);
     net.deliver_all();
     net.heartbeat(0);
-    net.step(0, Node::leave_joint).expect("both halves have agreed");
+    net.step(0, Node::leave_joint).expect("the joint membership should be committed");
     net.deliver_all();
     let members = net.node(0).members().clone();
     assert_eq!((members.learners.clone(), members.is_voter(NodeId(2))), (ids(&[2]), false));
@@ -240,23 +240,23 @@ fn learner_replicates_without_counting_until_promoted() {
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 0);
     net.elect(0);
     for number in 0..5 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     net.compact(0);
     let four = add_node(&mut net);
-    change(&mut net, 0, &[0, 1, 2], &[four]).expect("it leads");
+    change(&mut net, 0, &[0, 1, 2], &[four]).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
-    assert_eq!(net.nodes[3].applied, [0, 1, 2, 3, 4], "by a snapshot");
+    assert_eq!(net.nodes[3].applied, [0, 1, 2, 3, 4], "the learner should catch up from a snapshot");
     net.partition(&[1, 2], &[0, four]);
-    net.propose(0, 9).expect("it leads");
+    net.propose(0, 9).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.last(four), net.last(0));
-    assert!(net.commit(0) < net.last(0).index.0, "one voter and a learner are no majority");
+    assert!(net.commit(0) < net.last(0).index.0, "one voter and a learner are not a quorum");
     net.heal();
     net.heartbeat(0);
-    change(&mut net, 0, &[0, 1, 2, four], &[]).expect("it leads");
+    change(&mut net, 0, &[0, 1, 2, four], &[]).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     assert!(net.node(four).is_promotable());
@@ -265,20 +265,20 @@ fn learner_replicates_without_counting_until_promoted() {
 
 #[test]
 fn a_learner_votes_when_it_is_asked() {
-    // It has been promoted and does not know it yet; without its vote nobody could be elected.
+    // The learner has not yet received its promotion, but the election needs its vote.
     let mut net = TestNetwork::new(2);
     net.elect(0);
-    change(&mut net, 0, &[0, 1], &[2]).expect("it leads");
+    change(&mut net, 0, &[0, 1], &[2]).expect("the leader should accept the request");
     let three = add_node(&mut net);
     net.deliver_all();
     net.heartbeat(0);
     assert_eq!(net.node(three).members().learners, ids(&[2]));
     net.partition(&[0], &[three]);
     let promote = [MembershipChange::Voter(NodeId(2))];
-    net.step(0, |node, ctx| node.propose_membership_change(&promote, true, ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.propose_membership_change(&promote, true, ctx)).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
-    assert_eq!(net.commit(1), 3, "two of the three new voters");
+    assert_eq!(net.commit(1), 3, "two of the three voters should commit the promotion");
     net.crash(0);
     net.heal();
     net.elect(1);
@@ -292,7 +292,7 @@ fn non_member_replies_are_ignored() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.isolate(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     for non_member in [7, 8, 9] {
         net.inject(non_member, 0, 1, Body::Appended { upto: Index(2) });
         net.inject(non_member, 0, 1, Body::HeartbeatReply { round: 9 });
@@ -321,11 +321,11 @@ fn new_voters_are_promoted_after_catch_up() {
         net.crash(node);
     }
     net.elect(0);
-    change(&mut net, 0, &[0, new[0], new[1]], &[]).expect("it leads");
-    assert_eq!(change(&mut net, 0, &[0, 1, 2], &[]), Err(RaftError::Busy), "it is under way");
+    change(&mut net, 0, &[0, new[0], new[1]], &[]).expect("the leader should accept the request");
+    assert_eq!(change(&mut net, 0, &[0, 1, 2], &[]), Err(RaftError::Busy), "another change is pending");
     for number in 0..5 {
         net.advance_time(Duration::millis(30));
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
         net.heartbeat(0);
     }
@@ -344,7 +344,7 @@ fn new_voters_are_promoted_after_catch_up() {
         net.advance_time(Duration::millis(30));
         net.heartbeat(1);
     }
-    assert_eq!(net.role(1), Role::Follower, "it does not belong any more");
+    assert_eq!(net.role(1), Role::Follower, "the removed leader should step down");
     let members = net.node(new[0]).members().clone();
     assert_eq!((members.voters.clone(), members.is_joint()), (ids(&[0, new[0], new[1]]), false));
     assert_eq!((members.target.clone(), members.learners.len()), (None, 0));
@@ -361,7 +361,7 @@ fn catch_up_completes_under_load() {
         let mut now = shardlab_base::Time(0);
         let mut last = 0;
         for _ in 0..50 {
-            // A thousand entries in each ten milliseconds, ten thousand of them on their way.
+            // The leader appends 1,000 entries every 10 ms; the follower trails by 10,000.
             now += Duration::millis(10);
             last += 1_000;
             progress.record_contact(now);
@@ -371,6 +371,6 @@ fn catch_up_completes_under_load() {
         }
         let commit = Index(last - 5_000);
         assert_eq!(progress.is_caught_up(commit, now, timeout), caught_up, "{timeout:?}");
-        assert!(!progress.is_caught_up(commit, now + Duration::seconds(1), timeout), "it is gone");
+        assert!(!progress.is_caught_up(commit, now + Duration::seconds(1), timeout), "an unresponsive follower is not caught up");
     }
 }

@@ -1,4 +1,4 @@
-//! Raft tests. Most script single messages through `net`; `world` uses the simulator.
+//! Raft tests. Most script single messages through `net`; `simulation` uses the simulator.
 
 mod data_loss;
 mod election;
@@ -15,7 +15,7 @@ mod world;
 use super::entry::Payload;
 use alloc::vec::Vec;
 
-/// A log of numbers, whose state is the list of them.
+/// Test payload: commands are integers, and the state lists those applied.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Default)]
 pub(crate) struct Numbers;
 

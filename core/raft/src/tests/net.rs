@@ -22,6 +22,7 @@ pub(crate) struct TestNode {
     pub(crate) node: Option<Node<Numbers>>,
     pub(crate) durable: Durable<Numbers>,
     pub(crate) applied: Vec<u32>,
+    /// Completed reads: read id and read index.
     pub(crate) reads: Vec<(u64, Result<Index, RaftError>)>,
     config: Rc<Config>,
     rng: Rng,
@@ -32,11 +33,14 @@ pub(crate) struct TestNode {
 pub(crate) struct TestNetwork {
     pub(crate) now: Time,
     pub(crate) nodes: Vec<TestNode>,
+    /// Sender, receiver and message, in send order.
     pub(crate) in_flight: VecDeque<(u32, u32, TestMessage)>,
+    /// Trace events, each with the node that emitted it.
     pub(crate) events: Vec<(u32, TestEvent)>,
     /// Length of `events` at each node start.
     pub(crate) starts: Vec<usize>,
     pub(crate) delivered: usize,
+    /// Sender and receiver of each link that drops messages.
     blocked_links: Vec<(u32, u32)>,
 }
 
@@ -114,11 +118,11 @@ impl TestNetwork {
     }
 
     pub(crate) fn node(&self, node: u32) -> &Node<Numbers> {
-        self.nodes[node as usize].node.as_ref().expect("it runs")
+        self.nodes[node as usize].node.as_ref().expect("the node should be running")
     }
 
     pub(crate) fn node_mut(&mut self, node: u32) -> &mut Node<Numbers> {
-        self.nodes[node as usize].node.as_mut().expect("it runs")
+        self.nodes[node as usize].node.as_mut().expect("the node should be running")
     }
 
     pub(crate) fn role(&self, node: u32) -> Role {
@@ -244,7 +248,7 @@ impl TestNetwork {
     ) -> T {
         let mut effects = Vec::new();
         let test_node = &mut self.nodes[node as usize];
-        let machine = test_node.node.as_mut().expect("it runs");
+        let machine = test_node.node.as_mut().expect("the node should be running");
         let mut ctx = Context::new(NodeId(node), self.now, &mut test_node.rng, &mut effects);
         let result = action(machine, &mut ctx);
         if let Some(snapshot) = machine.next_installed() {
@@ -310,7 +314,7 @@ impl TestNetwork {
 
     /// Delivers the first message between two nodes, or drops it if the receiver is down.
     pub(crate) fn deliver(&mut self, from: u32, to: u32) {
-        let message = self.take(from, to).expect("there is such a message");
+        let message = self.take(from, to).expect("a message should be in flight");
         self.deliver_message(from, to, message);
     }
 
@@ -330,7 +334,7 @@ impl TestNetwork {
         while let Some((from, to, message)) = self.in_flight.pop_front() {
             self.deliver_message(from, to, message);
             budget -= 1;
-            assert!(budget > 0, "they never come to rest");
+            assert!(budget > 0, "message delivery does not terminate");
         }
     }
 
@@ -354,7 +358,7 @@ impl TestNetwork {
     }
 
     pub(crate) fn elect(&mut self, node: u32) {
-        // The first time it may learn of a higher term only.
+        // The first attempt may only discover a higher term.
         for _ in 0..2 {
             if self.role(node) != Role::Leader {
                 self.expire_election_timer(node);

@@ -12,7 +12,7 @@ fn rejoin_after_partition(pre_vote: bool, check_quorum: bool) -> (TestNetwork, u
     });
     net.elect(0);
     net.isolate(2);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
     for _ in 0..3 {
         net.expire_election_timer(2);
@@ -90,7 +90,7 @@ fn pre_vote_is_ignored_while_leader_is_active() {
         net.inject(2, 1, 2, body);
         net.take(1, 2).map(|it| it.body)
     };
-    assert_eq!(request_pre_vote(&mut net), None, "it hears its leader");
+    assert_eq!(request_pre_vote(&mut net), None, "the follower has an active leader");
     net.advance_time(Duration::millis(149));
     assert_eq!(request_pre_vote(&mut net), None);
     net.advance_time(Duration::millis(1));
@@ -100,11 +100,11 @@ fn pre_vote_is_ignored_while_leader_is_active() {
 #[test]
 fn stale_pre_vote_learns_higher_term() {
     let mut net = TestNetwork::from_logs(&[&[1, 3], &[1], &[1, 3]], |_| {});
-    // Node 1 is behind in log and term; it must not ask in vain for ever.
+    // Node 1 has a stale log and term. Rejections must update its term, or it would retry forever.
     net.expire_election_timer(1);
     net.deliver_all();
     assert_eq!(net.role(1), Role::Follower);
-    assert_eq!(net.term(1), 3, "it has learned the term");
+    assert_eq!(net.term(1), 3, "node 1 should adopt the higher term");
     net.elect(0);
     net.heartbeat(0);
     assert_eq!(net.last(1), net.last(0));
@@ -174,7 +174,7 @@ fn a_leader_steps_down_without_a_majority_and_stays_with_one() {
         let mut net = TestNetwork::new(5);
         net.elect(0);
         net.fire_timer(0, Timer::CheckQuorum);
-        assert_eq!(net.role(0), Role::Leader, "it has just been elected");
+        assert_eq!(net.role(0), Role::Leader, "a new leader should pass its first quorum check");
         let silent: &[u32] = if quorum { &[3, 4] } else { &[2, 3, 4] };
         net.partition(&[0, 1], silent);
         if quorum {
@@ -191,14 +191,14 @@ fn a_stuck_candidate_of_a_higher_term_is_freed() {
     for pre_vote in [false, true] {
         let mut net = TestNetwork::with_config(3, |config| config.pre_vote = pre_vote);
         net.elect(0);
-        net.propose(0, 1).expect("it leads");
+        net.propose(0, 1).expect("the leader should accept the request");
         net.deliver_all();
         // Node 2 has a higher term, but leader stickiness blocks its vote requests.
         let hard = crate::HardState { term: crate::Term(6), vote: None };
         net.nodes[2].durable.hard_state = hard;
         net.restart(2);
         net.heartbeat(0);
-        assert_eq!(net.term(0), 6, "its answer to the leader says so");
+        assert_eq!(net.term(0), 6, "the rejected heartbeat should reveal the higher term");
         assert_eq!(net.role(0), Role::Follower);
         net.elect(0);
         net.heartbeat(0);
@@ -233,7 +233,7 @@ fn heartbeats_do_not_commit_what_a_node_does_not_hold() {
     net.elect(0);
     net.isolate(2);
     for number in 0..5 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
     }
     net.deliver_all();
     net.heal();

@@ -10,7 +10,7 @@ const NOT_LEADER: Result<Index, RaftError> = Err(RaftError::NotLeader(None));
 fn with_leader() -> TestNetwork {
     let mut net = TestNetwork::new(3);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
     net
 }
@@ -18,7 +18,7 @@ fn with_leader() -> TestNetwork {
 fn with_lease() -> TestNetwork {
     let mut net = TestNetwork::with_config(3, |config| config.lease = Some(Duration::millis(100)));
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
     net.heartbeat(0);
     net
@@ -28,15 +28,15 @@ fn with_lease() -> TestNetwork {
 fn a_read_waits_for_a_round_that_begins_after_it() {
     let mut net = with_leader();
     net.read(0, 7, false);
-    assert_eq!(net.nodes[0].reads, [], "nobody has answered yet");
+    assert_eq!(net.nodes[0].reads, [], "no follower has acknowledged the round yet");
     net.deliver_all();
     assert_eq!(net.nodes[0].reads, [(7, Ok(Index(2)))]);
-    // One that comes while a round is under way needs the next one.
+    // A read that arrives during a heartbeat round waits for the next round.
     net.fire_timer(0, Timer::Heartbeat);
     net.read(0, 8, false);
     net.deliver(0, 1);
     net.deliver(1, 0);
-    assert_eq!(net.nodes[0].reads.len(), 1, "that answer was asked for before the read");
+    assert_eq!(net.nodes[0].reads.len(), 1, "the acknowledged round started before the read");
     net.deliver_all();
     assert_eq!(net.nodes[0].reads.len(), 2);
 }
@@ -50,24 +50,24 @@ fn without_a_majority_no_read_is_answered() {
     net.heartbeat(0);
     assert_eq!(net.nodes[0].reads, []);
     net.elect(1);
-    net.propose(1, 2).expect("it leads");
+    net.propose(1, 2).expect("the leader should accept the request");
     net.deliver_all();
     net.heal();
     net.heartbeat(0);
-    assert_eq!(net.nodes[0].reads, [(7, NOT_LEADER)], "and it says so when it steps down");
+    assert_eq!(net.nodes[0].reads, [(7, NOT_LEADER)], "the read should fail when the leader steps down");
 }
 
 #[test]
 fn followers_and_learners_ask_the_leader() {
     let mut net = with_leader();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("the leader should accept the request");
     net.deliver_all();
     for node in [1, 2] {
         net.read(node, 9, true);
         net.deliver_all();
         assert_eq!(net.nodes[node as usize].reads, [(9, Ok(Index(3)))]);
     }
-    // A node that knows no leader can ask nobody.
+    // Without a known leader, the read fails.
     net.isolate(1);
     net.expire_election_timer(1);
     net.read(1, 10, false);
@@ -79,7 +79,7 @@ fn reads_wait_for_commit_in_term() {
     let mut net = with_leader();
     net.crash(0);
     net.expire_election_timer(1);
-    // Votes arrive, and nothing of what follows.
+    // Deliver the pre-vote and the vote, then drop the new leader's appends.
     for _ in 0..2 {
         net.deliver(1, 2);
         net.deliver(2, 1);
@@ -88,10 +88,10 @@ fn reads_wait_for_commit_in_term() {
     net.drop_all();
     net.read(1, 5, false);
     net.inject(2, 1, 2, Body::HeartbeatReply { round: 1 });
-    assert_eq!(net.nodes[1].reads, [], "its own term has nothing committed");
+    assert_eq!(net.nodes[1].reads, [], "the leader has not yet committed in its term");
     net.heartbeat(1);
     net.heartbeat(1);
-    assert_eq!(net.nodes[1].reads, [(5, Ok(Index(3)))], "queued, and let go then");
+    assert_eq!(net.nodes[1].reads, [(5, Ok(Index(3)))], "the queued read should complete after the first commit");
 }
 
 #[test]
@@ -99,19 +99,19 @@ fn stale_replies_confirm_no_later_read() {
     let mut net = with_leader();
     net.fire_timer(0, Timer::Heartbeat);
     net.deliver(0, 1);
-    let old = net.take(1, 0).expect("it answers");
+    let old = net.take(1, 0).expect("the follower should reply");
     net.deliver_all();
     net.isolate(0);
-    // Another leads and has committed something.
+    // A new leader commits an entry.
     net.elect(1);
-    net.propose(1, 2).expect("it leads");
+    net.propose(1, 2).expect("the leader should accept the request");
     net.deliver_all();
     net.read(0, 5, false);
     net.read(0, 5, false);
     for _ in 0..3 {
         net.deliver_message(1, 0, old.clone());
     }
-    assert_eq!(net.nodes[0].reads, [], "the answer is older than the reads");
+    assert_eq!(net.nodes[0].reads, [], "the reply predates the reads");
 }
 
 #[test]
@@ -121,7 +121,7 @@ fn reused_read_id_makes_two_reads() {
     let first = net.between(1, 0)[0].body.clone();
     net.read(1, 5, false);
     let second = net.between(1, 0)[1].body.clone();
-    assert_ne!(first, second, "the node makes ids of its own");
+    assert_ne!(first, second, "forwarded reads should get distinct message ids");
     net.deliver_all();
     assert_eq!(net.nodes[1].reads, [(5, Ok(Index(2))), (5, Ok(Index(2)))]);
     // A reply from before the restart is ignored.
@@ -173,7 +173,7 @@ fn forwarded_reads_are_bounded() {
         net.read(1, read_id, false);
     }
     assert!(net.node(1).reads.pending_count() <= 1_024);
-    assert_eq!(net.nodes[1].reads.len(), 3_000 - 1_024, "the oldest are told so");
+    assert_eq!(net.nodes[1].reads.len(), 3_000 - 1_024, "the oldest reads should fail");
 }
 
 #[test]
@@ -192,7 +192,7 @@ fn lease_requires_check_quorum_and_margin() {
 fn lease_serves_reads_until_expiry() {
     let mut net = with_lease();
     net.read(0, 1, true);
-    assert_eq!(net.nodes[0].reads, [(1, Ok(Index(2)))], "without a message");
+    assert_eq!(net.nodes[0].reads, [(1, Ok(Index(2)))], "a lease read should need no messages");
     net.advance_time(Duration::millis(99));
     net.read(0, 2, true);
     assert_eq!(net.nodes[0].reads.len(), 2);
@@ -200,7 +200,7 @@ fn lease_serves_reads_until_expiry() {
     net.isolate(0);
     net.read(0, 3, true);
     net.deliver_all();
-    assert_eq!(net.nodes[0].reads.len(), 2, "it has to ask again");
+    assert_eq!(net.nodes[0].reads.len(), 2, "an expired lease requires a heartbeat round");
 }
 
 #[test]
@@ -217,11 +217,11 @@ fn lease_starts_at_heartbeat_send_time() {
 #[test]
 fn timeout_now_revokes_lease() {
     let mut net = with_lease();
-    net.step(0, |node, ctx| node.transfer(NodeId(1), ctx)).expect("it leads");
-    let timeout_now = net.take(0, 1).expect("it is told to stand");
+    net.step(0, |node, ctx| node.transfer(NodeId(1), ctx)).expect("the leader should accept the request");
+    let timeout_now = net.take(0, 1).expect("the leader should send `TimeoutNow`");
     assert_eq!(timeout_now.body, Body::TimeoutNow);
     net.fire_timer(0, Timer::Transfer);
-    assert_eq!(net.node(0).lease_until(), None, "even after it was given up");
+    assert_eq!(net.node(0).lease_until(), None, "the lease should stay revoked after the transfer aborts");
     net.heartbeat(0);
     assert_eq!(net.node(0).lease_until(), None);
     // A delayed `TimeoutNow` elects node 1 within the lease period.
@@ -229,7 +229,7 @@ fn timeout_now_revokes_lease() {
     net.deliver_message(0, 1, timeout_now);
     net.deliver_all();
     assert_eq!(net.role(1), Role::Leader);
-    net.propose(1, 9).expect("it leads");
+    net.propose(1, 9).expect("the leader should accept the request");
     net.deliver_all();
     net.read(0, 4, true);
     assert_eq!(net.nodes[0].reads, []);
@@ -245,14 +245,14 @@ fn restarted_node_honors_lease() {
     net.advance_time(Duration::millis(50));
     net.step(1, Node::campaign);
     net.deliver_all();
-    assert_eq!(net.role(1), Role::Follower, "its own vote is bound by the promise as well");
+    assert_eq!(net.role(1), Role::Follower, "a node must not vote for itself during the lease");
     net.read(0, 1, true);
-    assert_eq!(net.nodes[0].reads, [(1, Ok(Index(2)))], "rightly, as nobody else leads");
+    assert_eq!(net.nodes[0].reads, [(1, Ok(Index(2)))], "the lease read is safe: there is no other leader");
     net.drop_all();
     net.advance_time(Duration::millis(101));
     net.elect(1);
     net.read(0, 2, true);
-    assert_eq!(net.nodes[0].reads.len(), 1, "by then the lease is over");
+    assert_eq!(net.nodes[0].reads.len(), 1, "the lease should have expired");
 }
 
 #[test]
@@ -260,7 +260,7 @@ fn smaller_quorum_completes_reads() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     net.partition(&[0], &[2]);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx)).expect("the leader should accept the request");
     net.deliver_all();
     net.partition(&[0], &[1]);
     net.read(0, 5, false);
@@ -268,7 +268,7 @@ fn smaller_quorum_completes_reads() {
     assert_eq!(net.nodes[0].reads, []);
     // Node 1's removal makes the leader its own majority.
     net.heal();
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0]), &[], ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0]), &[], ctx)).expect("the leader should accept the request");
     net.drop_all();
     net.deliver_all();
     assert_eq!(net.nodes[0].reads, [(5, Ok(Index(2)))]);

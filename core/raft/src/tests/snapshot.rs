@@ -17,7 +17,7 @@ fn with_lagging_follower() -> TestNetwork {
     net.elect(0);
     net.isolate(2);
     for number in 0..10 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     net.compact(0);
@@ -29,7 +29,7 @@ fn with_lagging_follower() -> TestNetwork {
 fn start_transfer(net: &mut TestNetwork) {
     net.fire_timer(0, Timer::Heartbeat);
     while net.between(0, 2).iter().all(|it| !matches!(it.body, Body::InstallSnapshot { .. })) {
-        let (from, to, message) = net.in_flight.pop_front().expect("a snapshot sets out");
+        let (from, to, message) = net.in_flight.pop_front().expect("the leader should send a snapshot chunk");
         net.deliver_message(from, to, message);
     }
 }
@@ -47,14 +47,14 @@ fn snapshot_is_sent_in_chunks_before_log() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
     assert!(sending(&net));
-    net.propose(0, 77).expect("it leads");
+    net.propose(0, 77).expect("the leader should accept the request");
     assert!(
         net.between(0, 2).iter().all(|it| !matches!(it.body, Body::Append { .. })),
-        "no entries while it goes"
+        "appends should pause during a snapshot transfer"
     );
     net.delivered = 0;
     net.deliver_all();
-    assert!(net.delivered > 6, "56 bytes take four pieces");
+    assert!(net.delivered > 6, "56 bytes should take four chunks");
     assert!(!sending(&net));
     assert_eq!(net.nodes[2].applied, net.nodes[0].applied);
     assert_eq!(net.nodes[2].applied.last(), Some(&77));
@@ -83,7 +83,7 @@ fn lost_chunk_is_resent() {
     net.deliver(2, 0);
     net.drop_all();
     net.heartbeat(0);
-    assert!(sending(&net), "it is too early to send it again");
+    assert!(sending(&net), "the retransmission timeout has not elapsed");
     net.advance_time(Duration::millis(200));
     net.heartbeat(0);
     assert!(!sending(&net));
@@ -155,7 +155,7 @@ fn interrupted_snapshot_does_not_block_campaign() {
     // A partial snapshot leaves the log intact, so the node may campaign.
     assert!(net.node(2).is_promotable());
     net.elect(1);
-    assert!(net.node(2).incoming_snapshot().is_none(), "what the old leader began nobody will end");
+    assert!(net.node(2).incoming_snapshot().is_none(), "the old leader's partial snapshot should be discarded");
 }
 
 /// After a restart mid-transfer, a duplicate of the first chunk arrives before the next one.
@@ -163,7 +163,7 @@ fn interrupted_snapshot_does_not_block_campaign() {
 fn late_duplicate_chunk_does_not_stall_transfer() {
     let mut net = with_lagging_follower();
     start_transfer(&mut net);
-    let first = net.in_flight.front().cloned().expect("the first piece is under way");
+    let first = net.in_flight.front().cloned().expect("the first chunk should be in flight");
     for _ in 0..2 {
         net.deliver(0, 2);
         net.deliver(2, 0);
@@ -187,9 +187,9 @@ fn an_append_alone_ends_the_wait_for_a_snapshot() {
         net.drop_all();
         assert!(sending(&net));
         // The follower reaches the snapshot index by other means.
-        net.propose(0, 5).expect("it leads");
+        net.propose(0, 5).expect("the leader should accept the request");
         net.inject(2, 0, 1, Body::Appended { upto: Index(10) });
-        assert!(sending(&net), "not far enough");
+        assert!(sending(&net), "the ack is below the snapshot index");
         net.inject(2, 0, 1, Body::Appended { upto: Index(11 + beyond) });
         assert!(!sending(&net));
     }
@@ -200,7 +200,7 @@ fn obsolete_snapshot_is_ignored() {
     let mut net = TestNetwork::new(3);
     net.elect(0);
     for number in 0..4 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     let state = Rc::new(Snapshot::new(entry_id(3, 1), Rc::default(), alloc::vec![9]));
@@ -252,7 +252,7 @@ fn snapshot_replaces_divergent_log() {
     };
     net.inject(0, 1, 3, body);
     assert_eq!((net.last(1), net.commit(1)), (entry_id(4, 3), 4));
-    assert_eq!(*net.node(1).members(), members, "voters old and new, learners and those to be");
+    assert_eq!(*net.node(1).members(), members, "the full joint membership should be restored");
     assert_eq!(net.nodes[1].applied, [7, 8]);
     net.restart(1);
     assert_eq!((net.last(1), net.commit(1)), (entry_id(4, 3), 4));
@@ -271,7 +271,7 @@ fn a_snapshot_of_an_old_leader_is_refused() {
     };
     net.inject(1, 0, 2, body);
     assert_eq!(net.last(0), entry_id(2, 3));
-    assert_eq!(net.take(0, 1).map(|it| it.term.0), Some(3), "and it learns of the newer term");
+    assert_eq!(net.take(0, 1).map(|it| it.term.0), Some(3), "the rejection should carry the current term");
 }
 
 #[test]
@@ -280,7 +280,7 @@ fn unreachable_target_does_not_block_commits() {
     start_transfer(&mut net);
     net.isolate(2);
     for number in 20..30 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     assert_eq!(net.commit(0), net.last(0).index.0);
@@ -291,7 +291,7 @@ fn unreachable_target_does_not_block_commits() {
     for _ in 0..5 {
         net.advance_time(Duration::millis(200));
         net.fire_timer(0, Timer::Heartbeat);
-        assert!(net.in_flight.len() <= 2, "nothing piles up");
+        assert!(net.in_flight.len() <= 2, "chunks should not accumulate");
         net.deliver_all();
     }
 }
@@ -301,7 +301,7 @@ fn a_log_with_a_snapshot_every_ten_entries_stays_short() {
     let mut net = TestNetwork::with_config(3, |config| config.retained_entries = 4);
     net.elect(0);
     for number in 0..200 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
         if number % 10 == 9 {
             for node in 0..3 {

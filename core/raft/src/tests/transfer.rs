@@ -11,7 +11,7 @@ fn transfer(net: &mut TestNetwork, node: u32, to: u32) -> Result<(), RaftError> 
 fn with_leader(count: u32) -> TestNetwork {
     let mut net = TestNetwork::new(count);
     net.elect(0);
-    net.propose(0, 1).expect("it leads");
+    net.propose(0, 1).expect("the leader should accept the request");
     net.deliver_all();
     net
 }
@@ -20,12 +20,12 @@ fn with_leader(count: u32) -> TestNetwork {
 fn transfer_overrides_leader_stickiness() {
     let mut net = with_leader(3);
     net.heartbeat(0);
-    transfer(&mut net, 0, 1).expect("it leads");
+    transfer(&mut net, 0, 1).expect("the leader should accept the request");
     assert_eq!(net.between(0, 1).len(), 1);
     net.deliver_all();
     assert_eq!((net.leaders(), net.term(0)), ([1].to_vec(), 2));
-    // And back again.
-    transfer(&mut net, 1, 0).expect("it leads");
+    // Transfer back to node 0.
+    transfer(&mut net, 1, 0).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!((net.leaders(), net.term(0)), ([0].to_vec(), 3));
 }
@@ -34,11 +34,11 @@ fn transfer_overrides_leader_stickiness() {
 fn a_slow_node_is_brought_up_to_date_first() {
     let mut net = with_leader(3);
     net.isolate(2);
-    net.propose(0, 2).expect("it leads");
+    net.propose(0, 2).expect("the leader should accept the request");
     net.deliver_all();
     net.heal();
-    transfer(&mut net, 0, 2).expect("it leads");
-    assert!(net.between(0, 2).iter().all(|it| it.body != Body::TimeoutNow), "not before that");
+    transfer(&mut net, 0, 2).expect("the leader should accept the request");
+    assert!(net.between(0, 2).iter().all(|it| it.body != Body::TimeoutNow), "`TimeoutNow` should wait until the target has caught up");
     net.heartbeat(0);
     net.heartbeat(0);
     assert_eq!(net.leaders(), [2]);
@@ -51,12 +51,12 @@ fn a_node_that_needs_a_snapshot_leads_after_it() {
     net.elect(0);
     net.isolate(2);
     for number in 0..5 {
-        net.propose(0, number).expect("it leads");
+        net.propose(0, number).expect("the leader should accept the request");
         net.deliver_all();
     }
     net.compact(0);
     net.heal();
-    transfer(&mut net, 0, 2).expect("it leads");
+    transfer(&mut net, 0, 2).expect("the leader should accept the request");
     net.heartbeat(0);
     net.heartbeat(0);
     assert_eq!(net.leaders(), [2]);
@@ -69,18 +69,18 @@ fn transfer_to_self_or_non_voter_does_nothing() {
     assert_eq!(net.node(0).transferee(), None);
     assert_eq!(transfer(&mut net, 0, 9), Err(RaftError::NotVoter));
     assert_eq!(transfer(&mut net, 1, 2), Err(RaftError::NotLeader(Some(NodeId(0)))));
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("the leader should accept the request");
     net.deliver_all();
-    assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::NotVoter), "a learner");
+    assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::NotVoter), "a learner cannot be the target");
     assert_eq!((net.node(0).transferee(), net.leaders()), (None, [0].to_vec()));
-    assert!(net.propose(0, 2).is_ok(), "and nothing stands still");
+    assert!(net.propose(0, 2).is_ok(), "proposals should not be blocked");
 }
 
 #[test]
 fn transfer_blocks_proposals_until_timeout() {
     let mut net = with_leader(3);
     net.isolate(2);
-    transfer(&mut net, 0, 2).expect("it leads");
+    transfer(&mut net, 0, 2).expect("the leader should accept the request");
     assert_eq!(net.propose(0, 5), Err(RaftError::Transferring));
     let members = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &[], ctx));
     assert_eq!(members, Err(RaftError::Transferring));
@@ -96,11 +96,11 @@ fn transfer_blocks_proposals_until_timeout() {
 fn transfer_is_idempotent_and_can_be_retargeted() {
     let mut net = with_leader(3);
     net.isolate(2);
-    transfer(&mut net, 0, 2).expect("it leads");
+    transfer(&mut net, 0, 2).expect("the leader should accept the request");
     let event_count = net.events.len();
-    transfer(&mut net, 0, 2).expect("it leads");
+    transfer(&mut net, 0, 2).expect("the leader should accept the request");
     assert_eq!(net.events.len(), event_count);
-    transfer(&mut net, 0, 1).expect("it leads");
+    transfer(&mut net, 0, 1).expect("the leader should accept the request");
     assert_eq!(net.node(0).transferee(), Some(NodeId(1)));
     net.deliver_all();
     assert_eq!(net.leaders(), [1]);
@@ -110,7 +110,7 @@ fn transfer_is_idempotent_and_can_be_retargeted() {
 fn higher_term_aborts_transfer() {
     let mut net = with_leader(3);
     net.isolate(2);
-    transfer(&mut net, 0, 2).expect("it leads");
+    transfer(&mut net, 0, 2).expect("the leader should accept the request");
     let last = net.last(1);
     net.inject(1, 0, 5, Body::RequestVote { pre: false, last, forced: true });
     assert_eq!((net.role(0), net.node(0).transferee()), (Role::Follower, None));
@@ -123,13 +123,13 @@ fn removing_target_aborts_transfer() {
         let mut net = with_leader(3);
         net.isolate(2);
         let changed = net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(learners), ctx));
-        changed.expect("it leads");
+        changed.expect("the leader should accept the request");
         assert_eq!(transfer(&mut net, 0, 2), Err(RaftError::NotVoter));
         let mut net = with_leader(3);
         net.isolate(2);
-        transfer(&mut net, 0, 2).expect("it leads");
+        transfer(&mut net, 0, 2).expect("the leader should accept the request");
         net.deliver_all();
-        // Its members change under it, as another leader's entry would.
+        // Remove the target by appending directly; `reconfigure` is rejected during a transfer.
         let members = net.node(0).members().as_ref().clone();
         let next = crate::Membership { voters: ids(&[0, 1]), ..members };
         net.step(0, |node, ctx| {
@@ -144,17 +144,17 @@ fn removing_target_aborts_transfer() {
 #[test]
 fn stale_or_misdirected_timeout_now_is_ignored() {
     let mut net = with_leader(3);
-    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("it leads");
+    net.step(0, |node, ctx| node.reconfigure(&ids(&[0, 1]), &ids(&[2]), ctx)).expect("the leader should accept the request");
     net.deliver_all();
     net.inject(0, 2, 1, Body::TimeoutNow);
-    assert_eq!(net.role(2), Role::Follower, "a learner");
+    assert_eq!(net.role(2), Role::Follower, "a learner should ignore `TimeoutNow`");
     let term = net.term(0);
     // The second quorum check deposes the leader.
     net.fire_timer(0, Timer::CheckQuorum);
     net.fire_timer(0, Timer::CheckQuorum);
     net.elect(1);
     net.inject(0, 1, term, Body::TimeoutNow);
-    assert_eq!((net.role(1), net.term(1)), (Role::Leader, term + 1), "an old one");
+    assert_eq!((net.role(1), net.term(1)), (Role::Leader, term + 1), "a stale `TimeoutNow` should be ignored");
     net.inject(0, 1, term + 1, Body::TimeoutNow);
     assert_eq!(net.role(1), Role::Leader);
 }
@@ -162,8 +162,8 @@ fn stale_or_misdirected_timeout_now_is_ignored() {
 #[test]
 fn new_leader_commits_pending_entries() {
     let mut net = with_leader(3);
-    net.propose(0, 2).expect("it leads");
-    transfer(&mut net, 0, 1).expect("it leads");
+    net.propose(0, 2).expect("the leader should accept the request");
+    transfer(&mut net, 0, 1).expect("the leader should accept the request");
     net.deliver_all();
     assert_eq!(net.leaders(), [1]);
     net.heartbeat(1);

@@ -63,9 +63,9 @@ fn proposals_commit_everywhere() {
     }
     run(&mut world, Duration::seconds(1), &mut out);
     for node in (0..5).map(NodeId) {
-        let machine = world.machine(node).expect("it runs");
+        let machine = world.machine(node).expect("the node should be running");
         assert_eq!(machine.applied().0, 101);
-        assert_eq!(world.durable(node).expect("it is there").log.len(), 101);
+        assert_eq!(world.durable(node).expect("the node should have a disk").log.len(), 101);
     }
 }
 
@@ -87,7 +87,7 @@ fn crashed_leader_is_replaced_and_catches_up() {
         run(&mut world, Duration::millis(100), &mut out);
         world.start(first, &mut out);
         run(&mut world, Duration::seconds(1), &mut out);
-        assert_eq!(leaders(&world), [second], "who comes back does not disturb");
+        assert_eq!(leaders(&world), [second], "a restarted node should not disrupt the leader");
         let (a, b) = (world.machine(first), world.machine(second));
         assert_eq!(a.map(Node::applied), b.map(Node::applied));
         assert_eq!(b.map(|m| m.applied().0), Some(53));
@@ -107,7 +107,7 @@ fn syncs_only_entries_without_group_commit() {
         world.set_disk(node, disk, &mut out);
     }
     out.clear();
-    // Twice as much as the disks can take, for ten seconds.
+    // Propose at twice the disks' sync rate for ten seconds.
     for number in 0..500 {
         world.request(leader, Request::Propose(alloc::vec![number]), &mut out);
         run(&mut world, Duration::millis(20), &mut out);
@@ -117,9 +117,9 @@ fn syncs_only_entries_without_group_commit() {
         _ => None,
     });
     let writes: Vec<_> = writes.collect();
-    assert!(writes.iter().all(|(_, bytes)| *bytes > 0), "no write of nothing");
+    assert!(writes.iter().all(|(_, bytes)| *bytes > 0), "no write should be empty");
     let of_leader = writes.iter().filter(|(node, _)| *node == leader).count();
-    assert!((245..=250).contains(&of_leader), "{of_leader}: one in 40 ms");
+    assert!((245..=250).contains(&of_leader), "expected one write per 40 ms, found {of_leader} in 10 s");
     let commit = world.machine(leader).map_or(0, |node| node.commit().0);
     assert!((240..=252).contains(&commit), "{commit} committed");
 }
@@ -167,7 +167,7 @@ fn replaces_all_voters() {
     assert_eq!(now.len(), 1);
     assert!(new.contains(&now[0]));
     for node in new {
-        let members = world.machine(node).expect("it runs").members().clone();
+        let members = world.machine(node).expect("the node should be running").members().clone();
         assert_eq!((members.voters.as_slice(), members.is_joint()), (&new[..], false));
     }
 }
@@ -209,7 +209,7 @@ fn many_elections_among_seven_with_three_cut_off() {
         assert!(!isolated.contains(&leaders[0]), "round {round}");
         world.heal(&mut out);
         run(&mut world, Duration::seconds(1), &mut out);
-        assert_eq!(super::world::leaders(&world), leaders, "who comes back does not disturb");
+        assert_eq!(self::leaders(&world), leaders, "rejoining nodes should not disrupt the leader");
     }
 }
 
@@ -254,11 +254,11 @@ fn an_election_and_an_idle_second_cost_few_messages() {
     while leaders(&world).is_empty() {
         world.step(&mut out);
     }
-    assert!((1..=30).contains(&sent(&out)), "{} to elect", sent(&out));
+    assert!((1..=30).contains(&sent(&out)), "{} messages for one election", sent(&out));
     run(&mut world, Duration::seconds(1), &mut out);
     out.clear();
     run(&mut world, Duration::seconds(1), &mut out);
-    assert!(sent(&out) <= 60, "{} in an idle second", sent(&out));
+    assert!(sent(&out) <= 60, "{} messages in an idle second", sent(&out));
     out.clear();
     let leader = leaders(&world)[0];
     for number in 0..10 {
@@ -266,7 +266,7 @@ fn an_election_and_an_idle_second_cost_few_messages() {
     }
     run(&mut world, Duration::millis(50), &mut out);
     let entries = world.machine(leader).map(|it| it.commit().0);
-    assert_eq!(entries, Some(11), "ten, and the leader's own");
+    assert_eq!(entries, Some(11), "ten commands and the leader's no-op");
     // Exclude replies and periodic heartbeats.
     let requests = |event: &&Event<Node<Numbers>>| match &event.kind {
         SimEventKind::Sent { message, .. } => matches!(
@@ -276,7 +276,7 @@ fn an_election_and_an_idle_second_cost_few_messages() {
         _ => false,
     };
     let requests = out.iter().filter(requests).count();
-    assert!(requests <= 3 * (10 + 1 + 3), "{requests} for ten entries");
+    assert!(requests <= 3 * (10 + 1 + 3), "{requests} requests for ten entries");
 }
 
 #[test]

@@ -25,24 +25,24 @@ fn safe_and_live_under_random_faults() {
         .take(5)
         .map(|(seed, run)| format!("seed {seed}: {:#?}", run.violations))
         .collect();
-    assert!(failed.is_empty(), "{} of {} days:\n{}", failed.len(), runs.len(), reports.join("\n"));
+    assert!(failed.is_empty(), "{} of {} runs failed:\n{}", failed.len(), runs.len(), reports.join("\n"));
     if scale::is_replay() {
         return;
     }
     // Every coverage counter must be hit in some run.
     let total = |count: Counter| runs.iter().map(|(_, run)| count(run)).sum::<u32>();
     let quorum_lost = runs.iter().filter(|(_, run)| run.quorum_lost).count();
-    println!("more disks lost than can be borne: {quorum_lost} days");
-    assert!(quorum_lost * 2 < runs.len(), "{quorum_lost} days prove no progress");
+    println!("runs that lost a quorum of disks: {quorum_lost}");
+    assert!(quorum_lost * 2 < runs.len(), "{quorum_lost} runs skipped the liveness check");
     let counters: [(&str, Counter); 29] = [
         ("leaders", |run| run.coverage.leaders),
-        ("leaders fell", |run| run.coverage.leaders.saturating_sub(1)),
+        ("leader changes", |run| run.coverage.leaders.saturating_sub(1)),
         ("candidates", |run| run.coverage.candidates),
         ("pre-candidates", |run| run.coverage.pre_candidates),
         ("votes", |run| run.coverage.votes),
         ("quorums lost", |run| run.coverage.quorums_lost),
         ("appends", |run| run.coverage.appends),
-        ("logs cut off", |run| run.coverage.truncations),
+        ("log truncations", |run| run.coverage.truncations),
         ("commits", |run| run.coverage.commits as u32),
         ("compactions", |run| run.coverage.compactions),
         ("snapshots sent", |run| run.coverage.snapshots_sent),
@@ -55,19 +55,19 @@ fn safe_and_live_under_random_faults() {
         ("reads on followers", |run| run.follower_reads),
         ("torn writes", |run| run.torn),
         ("disks full", |run| run.full),
-        ("disks emptied", |run| run.wiped),
-        ("disks damaged", |run| run.corrupted),
-        ("nodes that found a loss", |run| run.coverage.disks_lost),
-        ("losses that leaders learned of", |run| run.coverage.losses_detected),
-        ("leaders cut off while a follower stood", |run| run.isolated),
-        ("snapshots broken off", |run| run.interrupted_snapshots),
-        ("late doubles of a piece", |run| run.late_chunks),
-        ("starts in the middle of which the power went", |run| run.recovery_crashes),
-        ("nodes that stayed away", |run| run.down),
+        ("disks wiped", |run| run.wiped),
+        ("disks corrupted", |run| run.corrupted),
+        ("replicas with data loss", |run| run.coverage.disks_lost),
+        ("data losses detected by leaders", |run| run.coverage.losses_detected),
+        ("leaders isolated during a campaign", |run| run.isolated),
+        ("interrupted snapshots", |run| run.interrupted_snapshots),
+        ("delayed duplicate chunks", |run| run.late_chunks),
+        ("crashes during recovery", |run| run.recovery_crashes),
+        ("nodes down in minority outages", |run| run.down),
     ];
     for (name, count) in counters {
         println!("{name}: {}", total(count));
-        assert!(total(count) > 0, "{name}: never seen, so nothing is proved about them");
+        assert!(total(count) > 0, "{name}: not covered by any run");
     }
 }
 
@@ -93,7 +93,7 @@ const SHALLOW_BUGS: [Bug; 8] = [
 ];
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that the Raft lab pins"]
+#[ignore = "full tier: slow seed search; the Raft lab tests these bugs with fixed seeds"]
 fn random_faults_find_planted_bugs() {
     for bug in SHALLOW_BUGS {
         let mut seeds = 0..1_000;
@@ -103,8 +103,8 @@ fn random_faults_find_planted_bugs() {
                 .violations
                 .is_empty()
         });
-        let seed = found.unwrap_or_else(|| panic!("{bug:?} is not found in a thousand days"));
-        println!("{bug:?}: day {seed}");
+        let seed = found.unwrap_or_else(|| panic!("{bug:?} was not detected in 1,000 seeds"));
+        println!("{bug:?}: seed {seed}");
         let without = SwarmRun::new(seed, Bugs::default()).play(FAULTS_PER_RUN);
         assert!(without.violations.is_empty(), "seed {seed}: {:#?}", without.violations);
     }

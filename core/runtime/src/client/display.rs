@@ -11,7 +11,7 @@ use shardlab_storage::Value;
 #[must_use]
 pub fn reply(reply: &Reply) -> String {
     match reply {
-        Reply::Accepted => String::from("understood"),
+        Reply::Accepted => String::from("accepted"),
         Reply::Completed(outcome) => format_outcome(outcome),
     }
 }
@@ -23,14 +23,14 @@ pub fn format_outcome(outcome: &Outcome) -> String {
         Outcome::Rows(rows) => format_rows(rows),
         Outcome::Absent => String::from("null"),
         Outcome::Written(item) if item.value == Value::Tombstone => {
-            format!("{} is deleted", item.key.text())
+            format!("deleted {}", item.key.text())
         }
-        Outcome::Written(item) => format!("{} is written", item.key.text()),
-        Outcome::CasMismatch(value) => format!("it holds {}, nothing is written", value.format()),
-        Outcome::Committed => String::from("committed with the other key"),
-        Outcome::RolledBack => String::from("rolled back with the other key"),
-        Outcome::Refused => String::from("refused, and not done"),
-        Outcome::Unknown => String::from("no answer in time"),
+        Outcome::Written(item) => format!("wrote {}", item.key.text()),
+        Outcome::CasMismatch(value) => format!("compare-and-swap failed: current value is {}", value.format()),
+        Outcome::Committed => String::from("transaction committed"),
+        Outcome::RolledBack => String::from("transaction rolled back"),
+        Outcome::Refused => String::from("refused (not applied)"),
+        Outcome::Unknown => String::from("timed out"),
     }
 }
 
@@ -46,8 +46,8 @@ pub fn format_rows(rows: &ScanRows) -> String {
 }
 
 #[must_use]
-pub fn describe_event(describe_event: &ClientEvent) -> EventDescription {
-    let (lane, kind, text) = match describe_event {
+pub fn describe_event(event: &ClientEvent) -> EventDescription {
+    let (lane, kind, text) = match event {
         ClientEvent::Invoked(invocation) => {
             let Invocation { verb, key, value, expected, .. } = &**invocation;
             let mut text = format!("{} {}", verb.keyword(), key.text());
@@ -65,25 +65,25 @@ pub fn describe_event(describe_event: &ClientEvent) -> EventDescription {
                     }
                 }
             }
-            (TimelineLane::Operation, "asked", text)
+            (TimelineLane::Operation, "invoked", text)
         }
         ClientEvent::Completed {
             outcome: outcome @ (Outcome::Unknown | Outcome::RolledBack),
             ..
         } => (TimelineLane::Operation, "failed", format_outcome(outcome)),
         ClientEvent::Completed { outcome, .. } => {
-            (TimelineLane::Operation, "answered", format_outcome(outcome))
+            (TimelineLane::Operation, "completed", format_outcome(outcome))
         }
         ClientEvent::Redirected { .. } => {
-            (TimelineLane::Network, "redirected", String::from("sent elsewhere"))
+            (TimelineLane::Network, "redirected", String::from("redirected to another node"))
         }
         ClientEvent::Retried { .. } => {
-            (TimelineLane::Network, "retried", String::from("tries again"))
+            (TimelineLane::Network, "retried", String::from("retrying"))
         }
         ClientEvent::Rejected { verb, key } => {
             let text =
-                format!("cannot begin to {} {}: too much is open", verb.keyword(), key.text());
-            (TimelineLane::Operation, "not-begun", text)
+                format!("{} {} rejected by the client without being sent", verb.keyword(), key.text());
+            (TimelineLane::Operation, "shed", text)
         }
     };
     EventDescription::new(lane, kind, text)

@@ -76,16 +76,16 @@ impl ClientInvariant {
         let ledger = &cluster.common.ledger;
         let (reason, exercised) = match self {
             Self::Available => (
-                "there was no key, and nobody asked for one",
+                "there were no keys and no operations",
                 ledger.keys() > 0 || cluster.client.answered_count() + cluster.client.failed > 0,
             ),
             Self::Durable if cluster.client.writes > 0 && !ledger.has_acknowledged() => (
-                "no write came to any node of the store",
+                "no write reached a storage node",
                 // A write that correctly went unacknowledged also exercises the invariant.
                 cluster.client.write_reached_store || cluster.client.answered_count() > 0,
             ),
-            Self::Durable => ("there was no key, and nobody wrote one", ledger.has_acknowledged()),
-            Self::Replicated => ("there is no key", ledger.keys() > 0),
+            Self::Durable => ("no key was loaded or written", ledger.has_acknowledged()),
+            Self::Replicated => ("there are no keys", ledger.keys() > 0),
             Self::Fresh => (NO_CHECKED_READS, cluster.client.checked_reads > 0),
             Self::Linearizable => return None,
         };
@@ -103,13 +103,13 @@ impl ClientInvariant {
                     sum(|cluster| cluster.client.failed),
                 );
                 let text = format!(
-                    "{} unavailable at worst, {} failed",
+                    "{} unavailable at peak, {} failed",
                     pluralize(peak, "key"),
                     pluralize(failed, "operation")
                 );
                 match sum(|cluster| cluster.client.rejected) {
                     0 => text,
-                    count => format!("{text}, {count} could not begin"),
+                    count => format!("{text}, {count} rejected by clients"),
                 }
             }
             Self::Durable => {
@@ -118,20 +118,20 @@ impl ClientInvariant {
                 let lost_earlier =
                     clusters.iter().any(|cluster| cluster.common.first_lost_seq.is_some());
                 match (now, lost_earlier) {
-                    (0, true) => String::from("no keys lost now, but some before"),
+                    (0, true) => String::from("keys were lost earlier, though none is lost now"),
                     (now, _) => format!("{} lost", pluralize(now, "key")),
                 }
             }
             Self::Replicated => {
                 format!(
-                    "{} short of copies",
+                    "{} under-replicated",
                     pluralize(
                         sum(|cluster| cluster.common.ledger.under_replicated(cluster.replicas)),
                         "key"
                     )
                 )
             }
-            Self::Fresh => pluralize(sum(|cluster| cluster.client.stale_reads), "wrong read"),
+            Self::Fresh => pluralize(sum(|cluster| cluster.client.stale_reads), "stale read"),
             // Reported by the history checker.
             Self::Linearizable => String::new(),
         }

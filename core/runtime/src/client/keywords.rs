@@ -3,81 +3,85 @@
 use shardlab_base::text::KeywordDoc;
 
 pub const EVENTS: &[KeywordDoc] =
-    &[("failed", "an operation got no answer in time, or was rolled back")];
+    &[("failed", "an operation timed out or was rolled back")];
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("operations", "operations that ended; each key of a batch is one"),
+    ("operations", "completed operations; each key of a batch counts as one"),
     (
         "failed",
-        "operations that got no answer in time or were rolled back, and reads that were refused",
+        "operations that timed out or were rolled back, and reads that were refused",
     ),
-    ("not-begun", "operations that a client could not begin: too many of its own were open"),
+    ("shed-operations", "operations that a client rejected without sending, for example because its \
+     queue was full"),
     (
         "available",
-        "the share of operations that was answered and has not failed; one that is open counts once it has waited longer than the timeout, with those in line behind it",
+        "fraction of operations that succeeded; an operation pending for longer than the timeout \
+         counts as failed, as do those queued behind it",
     ),
     (
-        "wrong",
-        "reads that missed a write acknowledged before they began: of two writes that overlapped the store's \
-         newer one is the later, else the one that began when the other was acknowledged, whatever clocks say",
+        "stale-reads",
+        "stale reads, which missed a write acknowledged before they began; concurrent writes are \
+         ordered by version, all others by real time",
     ),
     (
         "latency",
-        "the mean time from wanting something to its answer, with the wait in the client's own line",
+        "mean operation latency, including time in the client's queue",
     ),
-    ("p50", "half of all operations were faster"),
-    ("p99", "of a hundred operations, one was slower"),
-    ("p999", "of a thousand operations, one was slower"),
-    ("read-p50", "half of all reads were faster, from the first message to the answer"),
-    ("read-p99", "of a hundred reads, one was slower"),
-    ("read-p999", "of a thousand reads, one was slower"),
-    ("staleness", "how long before a read began its value had been overwritten, in the mean"),
-    ("staleness-p50", "half of all reads found something younger; zero is fresh"),
-    ("staleness-p99", "of a hundred reads, one found something older"),
-    ("staleness-p999", "of a thousand reads, one found something older"),
-    ("staleness-max", "how old the oldest value was that a read found"),
+    ("p50", "median operation latency"),
+    ("p99", "99th percentile of operation latency"),
+    ("p999", "99.9th percentile of operation latency"),
+    ("read-p50", "median read latency, excluding time in the client's queue"),
+    ("read-p99", "99th percentile of read latency"),
+    ("read-p999", "99.9th percentile of read latency"),
+    ("staleness", "mean time from the overwrite of a value to the start of a read that still returned it"),
+    ("staleness-p50", "median read staleness; zero means fresh"),
+    ("staleness-p99", "99th percentile of read staleness"),
+    ("staleness-p999", "99.9th percentile of read staleness"),
+    ("staleness-max", "maximum read staleness"),
     (
         "messages-per-read",
-        "messages that reads caused, for each read answered: calls and answers, questions to the \
-         leader, heartbeats begun for reads, appends by their share of reads, what answers these",
+        "messages per answered read: client requests, queries to the leader, heartbeats \
+         triggered by reads, log appends in proportion to the reads they carry, and all \
+         responses to these",
     ),
     (
         "throughput",
-        "operations answered in a second, from the first request on; each key of a batch is one",
+        "operations answered per second since the first request; each key of a batch counts as one",
     ),
-    ("redirects", "times that a client was sent elsewhere"),
-    ("retries", "times that a client tried again"),
+    ("redirects", "client requests redirected to another node"),
+    ("retries", "client requests retried"),
 ];
 
 /// Metrics that summaries omit while they are zero.
-pub const HIDDEN_IF_ZERO: &[&str] = &["not-begun"];
+pub const HIDDEN_IF_ZERO: &[&str] = &["shed-operations"];
 
 /// Reference descriptions of percentiles, which state the histogram's error bound.
 pub const PERCENTILES: &[KeywordDoc] = &[
-    ("p50", "half of all operations were faster; told by steps, up to 3.1 % too long"),
-    ("p99", "of a hundred operations, one was slower; told by steps, up to 3.1 % too long"),
-    ("p999", "of a thousand operations, one was slower; told by steps, up to 3.1 % too long"),
+    ("p50", "median operation latency; histogram estimate, up to 3.1 % too high"),
+    ("p99", "99th percentile of operation latency; histogram estimate, up to 3.1 % too high"),
+    ("p999", "99.9th percentile of operation latency; histogram estimate, up to 3.1 % too high"),
     (
         "read-p50",
-        "half of all reads were faster, from the first message to the answer; told by steps, up to 3.1 % too long",
+        "median read latency, excluding time in the client's queue; histogram estimate, up to \
+         3.1 % too high",
     ),
-    ("read-p99", "of a hundred reads, one was slower; told by steps, up to 3.1 % too long"),
-    ("read-p999", "of a thousand reads, one was slower; told by steps, up to 3.1 % too long"),
+    ("read-p99", "99th percentile of read latency; histogram estimate, up to 3.1 % too high"),
+    ("read-p999", "99.9th percentile of read latency; histogram estimate, up to 3.1 % too high"),
     (
         "staleness-p50",
-        "half of all reads found something younger; zero is fresh; told by steps, up to 3.1 % too long",
+        "median read staleness; zero means fresh; histogram estimate, up to 3.1 % too high",
     ),
     (
         "staleness-p99",
-        "of a hundred reads, one found something older; told by steps, up to 3.1 % too long",
+        "99th percentile of read staleness; histogram estimate, up to 3.1 % too high",
     ),
     (
         "staleness-p999",
-        "of a thousand reads, one found something older; told by steps, up to 3.1 % too long",
+        "99.9th percentile of read staleness; histogram estimate, up to 3.1 % too high",
     ),
     (
         "staleness-max",
-        "how old the oldest value was that a read found; told by steps, up to 3.1 % too long",
+        "maximum read staleness; histogram estimate, up to 3.1 % too high",
     ),
 ];
 
@@ -97,17 +101,18 @@ pub const DURATION_METRICS: &[&str] = &[
 ];
 
 pub const INVARIANTS: &[KeywordDoc] = &[
-    ("available", "every key has a running owner and every operation an answer"),
+    ("available", "every key has a running owner and every operation is answered"),
     (
         "durable",
-        "no acknowledged write is lost: of each key the newest, as the store orders them, is there; one that loses \
-         to an older one by a wrong clock is found by fresh and linearizable",
+        "no acknowledged write is lost: the highest acknowledged version of each key is still \
+         stored; writes misordered by clock skew are detected by `fresh` and `linearizable` \
+         instead",
     ),
-    ("replicated", "every key has all its copies, at the end"),
+    ("replicated", "every key is fully replicated at the end of the run"),
     (
         "fresh",
-        "no read misses a write that was acknowledged before it began; of writes that did not overlap the later one \
-         counts, whatever the clocks of a store say",
+        "no read misses a write that was acknowledged before it began; non-concurrent writes are \
+         ordered by real time, regardless of the store's timestamps",
     ),
-    ("linearizable", "one order of all operations explains what every client saw, at the end"),
+    ("linearizable", "the client history is linearizable; checked at the end of the run"),
 ];

@@ -204,7 +204,7 @@ impl<R: Router> Client<R> {
     }
 
     fn begin(&mut self, queued: QueuedOp<R>, ctx: &mut RouterContext<'_, R>) {
-        let QueuedOp { ops, mode, request_id: invocation, queued_at, follow_up } = queued;
+        let QueuedOp { ops, mode, request_id, queued_at, follow_up } = queued;
         let queue_time = ctx.now.since(queued_at);
         let op = self.last_op_id.wrapping_add(1);
         let parts = ops.as_ref().len().max(1) as u32;
@@ -221,7 +221,7 @@ impl<R: Router> Client<R> {
         let route_state = self.router.begin(op, &ops, mode, ctx);
         self.in_flight.insert(
             op,
-            InFlightOp { ops, route_state, started_at: ctx.now, request_id: invocation, follow_up },
+            InFlightOp { ops, route_state, started_at: ctx.now, request_id, follow_up },
         );
         self.send(op, ctx);
     }
@@ -260,11 +260,11 @@ impl<R: Router> Client<R> {
         }
     }
 
-    fn back_off(&mut self, op: u32, back_off: Duration, ctx: &mut RouterContext<'_, R>) {
+    fn back_off(&mut self, op: u32, delay: Duration, ctx: &mut RouterContext<'_, R>) {
         match R::RESEND_TIMER {
-            None => ctx.set_timer(ClientTimer::Timeout(op).into(), back_off),
+            None => ctx.set_timer(ClientTimer::Timeout(op).into(), delay),
             Some(resend_timer) if self.can_retry(op, ctx.now) => {
-                ctx.set_timer(resend_timer, back_off);
+                ctx.set_timer(resend_timer, delay);
             }
             Some(_) => self.give_up(op, ctx),
         }

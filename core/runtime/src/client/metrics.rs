@@ -63,6 +63,7 @@ pub struct ClientMetrics {
     started_at: Option<Time>,
     overwritten: WriteHistory,
     pending_deletes: PendingDeletes,
+    /// Keyed by client and operation ID.
     pending: BTreeMap<(NodeId, u32), PendingOp>,
 }
 
@@ -141,12 +142,11 @@ impl ClientMetrics {
 
     fn record_completion(
         &mut self,
-        origin: (NodeId, Time, u32),
+        (node, now, seq): (NodeId, Time, u32),
         op: u32,
         outcome: &Outcome,
         common: &mut CommonMetrics,
     ) -> Option<CompletedOp> {
-        let (node, now, seq) = origin;
         let pending = self.pending.remove(&(node, op))?;
         let latency = now.since(pending.started_at) + pending.queue_time;
         if pending.is_delete {
@@ -264,9 +264,9 @@ impl ClientMetrics {
             "available" => {
                 [common.first_unavailable_seq, self.first_failed_seq.or(self.first_rejected_seq)]
             }
-            "not-begun" => [self.first_rejected_seq, None],
+            "shed-operations" => [self.first_rejected_seq, None],
             "failed" => [self.first_failed_seq, None],
-            "wrong" => [self.first_stale_read_seq, None],
+            "stale-reads" => [self.first_stale_read_seq, None],
             _ => [None, None],
         }
     }
@@ -320,9 +320,9 @@ pub fn vacuous_reason<'m>(
         }
         "available" | "failed" => (
             sum(|m| m.answered_count() + m.failed + m.rejected),
-            "no operation was answered or failed",
+            "no operation completed",
         ),
-        "wrong" => (sum(|m| m.checked_reads), NO_CHECKED_READS),
+        "stale-reads" => (sum(|m| m.checked_reads), NO_CHECKED_READS),
         _ if is_read_metric(name) => (sum(|m| m.read_latency.total()), "no read was answered"),
         _ => return None,
     };
@@ -334,7 +334,7 @@ pub fn is_read_metric(name: &str) -> bool {
     name.starts_with("read-p") || name.starts_with("staleness") || name == "messages-per-read"
 }
 
-pub const NO_CHECKED_READS: &str = "nobody read a key after a write of it was acknowledged";
+pub const NO_CHECKED_READS: &str = "no key was read after an acknowledged write to it";
 
 /// Aggregates a metric over clusters. Overdue operations count against availability.
 #[must_use]
@@ -366,8 +366,8 @@ pub fn aggregate<'m>(
             let all = answered() + unanswered();
             Number::share(fraction_millionths(answered(), all))
         }
-        "not-begun" => Number::count(sum(|m| m.rejected)),
-        "wrong" => Number::count(sum(|m| m.stale_reads)),
+        "shed-operations" => Number::count(sum(|m| m.rejected)),
+        "stale-reads" => Number::count(sum(|m| m.stale_reads)),
         "latency" => mean(|m| &m.latency),
         "p50" => quantile(|m| &m.latency, 500),
         "p99" => quantile(|m| &m.latency, 990),
@@ -383,6 +383,7 @@ pub fn aggregate<'m>(
         "throughput" => {
             let started_at =
                 clusters.clone().filter_map(|m| m.started_at).min().unwrap_or(Time::ZERO);
+            // Converts operations per microsecond to millionths of an operation per second.
             Number::rate(
                 u128::from(answered()) * 1_000_000_000_000
                     / u128::from(now.since(started_at).0.max(1)),

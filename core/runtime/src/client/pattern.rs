@@ -30,11 +30,12 @@ pub struct KeyPattern {
 
 /// Base-2 logarithm of the number of tenants.
 const DOUBLINGS: u64 = 10;
+/// A tenant is `2^x` for a uniform `x`; the lookup table has this many buckets per unit of `x`.
 const BUCKETS_PER_DOUBLING: u64 = 1_024;
 const MIN_KEYS_FOR_TABLE: u32 = 100_000;
 
 impl KeyPattern {
-    /// Parses a pattern. `keys` is the expected key count, which decides whether a lookup table
+    /// Parses a pattern. The expected `key_count` decides whether a lookup table
     /// pays off.
     #[must_use]
     pub fn new(text: &str, keys: u32) -> Self {

@@ -57,6 +57,6 @@ mod tests {
         assert!(!deletes.may_be_absent(&key));
         deletes.begin(&key);
         deletes.end(&key, true);
-        assert!(deletes.may_be_absent(&key), "it may still happen");
+        assert!(deletes.may_be_absent(&key), "an indeterminate delete may still take effect");
     }
 }

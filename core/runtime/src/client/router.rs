@@ -81,8 +81,8 @@ pub trait Router: Clone + Debug + Sized {
     fn client_command(request: RequestOf<Self>) -> ClientCommand<Self>;
 
     /// Substitutes a supported operation for one that the store lacks.
-    fn verb(verb: OpKind) -> OpKind {
-        verb
+    fn verb(kind: OpKind) -> OpKind {
+        kind
     }
 
     /// Generates a workload operation, incrementing `write_count` for each new value.

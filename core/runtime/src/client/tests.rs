@@ -12,18 +12,19 @@ use shardlab_base::machine::{Context, Effect, Input, Machine, RequestId};
 use shardlab_base::{Duration, NodeId, Rng, Time};
 use shardlab_storage::{Key, Value};
 
+/// Every message carries the ID of its operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Message {
-    Ask(u32),
+    Request(u32),
     Absent(u32),
-    Redirect(u32, bool),
+    Redirect { op: u32, immediate: bool },
     Failed(u32),
 }
 
 tagged!(Message {
-    0 Ask(a),
+    0 Request(a),
     1 Absent(a),
-    2 Redirect(a, b),
+    2 Redirect { op, immediate },
     3 Failed(a),
 });
 
@@ -31,13 +32,13 @@ tagged!(Message {
 enum Timer {
     Next,
     Timeout(u32),
-    Again,
+    Resend,
 }
 
 tagged!(Timer {
     0 Next,
     1 Timeout(a),
-    2 Again,
+    2 Resend,
 });
 
 impl From<ClientTimer> for Timer {
@@ -49,14 +50,14 @@ impl From<ClientTimer> for Timer {
     }
 }
 
-/// With `ONE`, only one operation is in flight at a time.
+/// With `SERIAL`, only one operation is in flight at a time.
 #[derive(Clone, Debug)]
-struct TestRouter<const ONE: bool>;
+struct TestRouter<const SERIAL: bool>;
 
 #[derive(Clone, Debug)]
-struct Process<const ONE: bool>(Client<TestRouter<ONE>>);
+struct Process<const SERIAL: bool>(Client<TestRouter<SERIAL>>);
 
-impl<const ONE: bool> Machine for Process<ONE> {
+impl<const SERIAL: bool> Machine for Process<SERIAL> {
     type Config = Rc<Config<()>>;
     type Durable = ();
     type Write = ();
@@ -90,8 +91,8 @@ impl<const ONE: bool> Machine for Process<ONE> {
     }
 }
 
-impl<const ONE: bool> Router for TestRouter<ONE> {
-    type Process = Process<ONE>;
+impl<const SERIAL: bool> Router for TestRouter<SERIAL> {
+    type Process = Process<SERIAL>;
     type Event = ();
     type Config = ();
     type Ops = Rc<[Op]>;
@@ -100,18 +101,18 @@ impl<const ONE: bool> Router for TestRouter<ONE> {
     /// The next target node: advances by 1 per send and 10 per retry.
     type RouteState = u32;
 
-    const MAX_IN_FLIGHT: usize = if ONE { 1 } else { 2 };
-    const MAX_QUEUED: usize = if ONE { 1 } else { 0 };
-    const RESEND_TIMER: Option<Timer> = if ONE { Some(Timer::Again) } else { None };
+    const MAX_IN_FLIGHT: usize = if SERIAL { 1 } else { 2 };
+    const MAX_QUEUED: usize = if SERIAL { 1 } else { 0 };
+    const RESEND_TIMER: Option<Timer> = if SERIAL { Some(Timer::Resend) } else { None };
 
-    fn boot(_: &Rc<Config<()>>, _: &mut Context<'_, Process<ONE>>) -> (Self, u32) {
+    fn boot(_: &Rc<Config<()>>, _: &mut Context<'_, Process<SERIAL>>) -> (Self, u32) {
         (Self, 0)
     }
     fn client_timer(timer: Timer) -> Option<ClientTimer> {
         match timer {
             Timer::Next => Some(ClientTimer::Next),
             Timer::Timeout(op) => Some(ClientTimer::Timeout(op)),
-            Timer::Again => None,
+            Timer::Resend => None,
         }
     }
     fn client_command(key: Key) -> ClientCommand<Self> {
@@ -124,7 +125,7 @@ impl<const ONE: bool> Router for TestRouter<ONE> {
         _: u32,
         _: &Rc<[Op]>,
         _: Option<()>,
-        _: &mut Context<'_, Process<ONE>>,
+        _: &mut Context<'_, Process<SERIAL>>,
     ) -> u32 {
         0
     }
@@ -132,9 +133,9 @@ impl<const ONE: bool> Router for TestRouter<ONE> {
         &mut self,
         op: u32,
         operation: &mut InFlightOp<Self>,
-        ctx: &mut Context<'_, Process<ONE>>,
+        ctx: &mut Context<'_, Process<SERIAL>>,
     ) {
-        ctx.send(NodeId(operation.route_state), Message::Ask(op));
+        ctx.send(NodeId(operation.route_state), Message::Request(op));
         operation.route_state += 1;
     }
     fn handle_message(
@@ -142,38 +143,38 @@ impl<const ONE: bool> Router for TestRouter<ONE> {
         _: NodeId,
         message: Message,
         in_flight: &mut BTreeMap<u32, InFlightOp<Self>>,
-        _: &mut Context<'_, Process<ONE>>,
+        _: &mut Context<'_, Process<SERIAL>>,
     ) -> Option<(u32, ResponseAction<Vec<Outcome>>)> {
         Some(match message {
-            Message::Ask(_) => return None,
+            Message::Request(_) => return None,
             Message::Absent(op) => {
                 let count = in_flight.get(&op)?.ops.len();
                 (op, ResponseAction::Complete(alloc::vec![Outcome::Absent; count]))
             }
-            Message::Redirect(op, now) => {
+            Message::Redirect { op, immediate } => {
                 in_flight.get(&op)?;
-                (op, ResponseAction::Redirect((!now).then_some(PAUSE)))
+                (op, ResponseAction::Redirect((!immediate).then_some(BACKOFF)))
             }
             Message::Failed(op) => {
                 in_flight.get(&op)?;
-                (op, ResponseAction::RetryAfter(PAUSE))
+                (op, ResponseAction::RetryAfter(BACKOFF))
             }
         })
     }
-    fn retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut Context<'_, Process<ONE>>) {
+    fn retry(&mut self, operation: &mut InFlightOp<Self>, _: &mut Context<'_, Process<SERIAL>>) {
         operation.route_state += 10;
     }
 }
 
-const PAUSE: Duration = Duration::millis(20);
+const BACKOFF: Duration = Duration::millis(20);
 
-struct Harness<const ONE: bool> {
-    process: Process<ONE>,
+struct Harness<const SERIAL: bool> {
+    process: Process<SERIAL>,
     rng: Rng,
     now: Time,
 }
 
-impl<const ONE: bool> Harness<ONE> {
+impl<const SERIAL: bool> Harness<SERIAL> {
     fn new() -> Self {
         let config = Rc::new(Config::new((Duration::millis(100), Duration::millis(250)), ()));
         let mut rng = Rng::derive(1, 1);
@@ -184,7 +185,7 @@ impl<const ONE: bool> Harness<ONE> {
     }
 
     /// Steps the client and formats its effects.
-    fn step(&mut self, input: Input<Process<ONE>>) -> String {
+    fn step(&mut self, input: Input<Process<SERIAL>>) -> String {
         let mut effects = Vec::new();
         let mut ctx = Context::new(NodeId(0), self.now, &mut self.rng, &mut effects);
         self.process.step(input, &mut ctx);
@@ -212,31 +213,31 @@ where
 {
     match effect {
         Effect::Send { to, message } => format!("{message:?} to {}", to.0),
-        Effect::SetTimer { timer, after } => format!("{timer:?} in {}", after.0 / 1_000),
-        Effect::CancelTimer(timer) => format!("no {timer:?}"),
-        Effect::Reply { id, reply: Reply::Completed(outcome) } => format!("{} {outcome:?}", id.0),
-        Effect::Trace(NodeEvent::Client(note)) => match note {
-            ClientEvent::Invoked(it) if it.verb == OpKind::Get => {
-                format!("asked {} {}", it.op, it.key.text())
+        Effect::SetTimer { timer, after } => format!("{timer:?} in {}ms", after.0 / 1_000),
+        Effect::CancelTimer(timer) => format!("cancel {timer:?}"),
+        Effect::Reply { id, reply: Reply::Completed(outcome) } => format!("reply {} {outcome:?}", id.0),
+        Effect::Trace(NodeEvent::Client(event)) => match event {
+            ClientEvent::Invoked(invocation) if invocation.verb == OpKind::Get => {
+                format!("invoked {} {}", invocation.op, invocation.key.text())
             }
-            ClientEvent::Completed { op, outcome } => format!("answered {op} {outcome:?}"),
+            ClientEvent::Completed { op, outcome } => format!("completed {op} {outcome:?}"),
             ClientEvent::Redirected { op } => format!("redirected {op}"),
             ClientEvent::Retried { op } => format!("retried {op}"),
-            ClientEvent::Invoked(_) => String::from("asked otherwise"),
-            ClientEvent::Rejected { verb, key } => format!("no {} {}", verb.keyword(), key.text()),
+            ClientEvent::Invoked(_) => String::from("invoked non-get"),
+            ClientEvent::Rejected { verb, key } => format!("rejected {} {}", verb.keyword(), key.text()),
         },
-        _ => String::from("something else"),
+        _ => String::from("other effect"),
     }
 }
 
 #[test]
 fn retries_until_deadline() {
     let mut harness = Harness::<false>::new();
-    assert_eq!(harness.request(7, "x"), "asked 1 x, Timeout(1) in 100, Ask(1) to 0");
-    let again = harness.timer(100, Timer::Timeout(1));
-    assert_eq!(again, "retried 1, Timeout(1) in 100, Ask(1) to 11");
-    let end = harness.timer(200, Timer::Timeout(1));
-    assert_eq!(end, "no Timeout(1), 7 Unknown, answered 1 Unknown");
+    assert_eq!(harness.request(7, "x"), "invoked 1 x, Timeout(1) in 100ms, Request(1) to 0");
+    let retry = harness.timer(100, Timer::Timeout(1));
+    assert_eq!(retry, "retried 1, Timeout(1) in 100ms, Request(1) to 11");
+    let gave_up = harness.timer(200, Timer::Timeout(1));
+    assert_eq!(gave_up, "cancel Timeout(1), reply 7 Unknown, completed 1 Unknown");
     // Late responses and timers are ignored.
     assert_eq!(harness.deliver(Message::Absent(1)), "");
     assert_eq!(harness.timer(300, Timer::Timeout(1)), "");
@@ -247,14 +248,14 @@ fn retries_until_deadline() {
 fn rejects_operations_beyond_in_flight_limit() {
     let mut harness = Harness::<false>::new();
     harness.request(1, "x");
-    assert_eq!(harness.request(2, "y,z"), "asked 2 y, asked 3 z, Timeout(2) in 100, Ask(2) to 0");
-    assert_eq!(harness.request(3, "v,w"), "3 Refused, no get v, no get w");
-    let ended = "no Timeout(2), 2 Absent, answered 2 Absent, answered 3 Absent";
-    assert_eq!(harness.deliver(Message::Absent(2)), ended);
-    assert_eq!(harness.request(4, "w"), "asked 4 w, Timeout(4) in 100, Ask(4) to 0");
+    assert_eq!(harness.request(2, "y,z"), "invoked 2 y, invoked 3 z, Timeout(2) in 100ms, Request(2) to 0");
+    assert_eq!(harness.request(3, "v,w"), "reply 3 Refused, rejected get v, rejected get w");
+    let completed = "cancel Timeout(2), reply 2 Absent, completed 2 Absent, completed 3 Absent";
+    assert_eq!(harness.deliver(Message::Absent(2)), completed);
+    assert_eq!(harness.request(4, "w"), "invoked 4 w, Timeout(4) in 100ms, Request(4) to 0");
     // Without a resend timer, backoff is a shortened timeout.
-    assert_eq!(harness.deliver(Message::Failed(1)), "Timeout(1) in 20");
-    assert_eq!(harness.deliver(Message::Redirect(1, false)), "redirected 1, Timeout(1) in 20");
+    assert_eq!(harness.deliver(Message::Failed(1)), "Timeout(1) in 20ms");
+    assert_eq!(harness.deliver(Message::Redirect { op: 1, immediate: false }), "redirected 1, Timeout(1) in 20ms");
 }
 
 #[test]
@@ -262,19 +263,19 @@ fn serial_client_queues_and_backs_off_without_retry() {
     let mut harness = Harness::<true>::new();
     harness.request(1, "x");
     assert_eq!(harness.request(2, "y"), "");
-    let left = "3 Refused, no get z";
-    assert_eq!((harness.request(3, "z").as_str(), harness.process.0.pending_count()), (left, 2));
-    let at_once = harness.deliver(Message::Redirect(1, true));
-    assert_eq!(at_once, "redirected 1, Timeout(1) in 100, Ask(1) to 1");
-    assert_eq!(harness.deliver(Message::Redirect(1, false)), "redirected 1, Again in 20");
-    assert_eq!(harness.timer(20, Timer::Again), "Timeout(1) in 100, Ask(1) to 2");
-    let next = "no Timeout(1), no Again, 1 Absent, answered 1 Absent, \
-                asked 2 y, Timeout(2) in 100, Ask(2) to 0";
+    let rejected = "reply 3 Refused, rejected get z";
+    assert_eq!((harness.request(3, "z").as_str(), harness.process.0.pending_count()), (rejected, 2));
+    let redirected = harness.deliver(Message::Redirect { op: 1, immediate: true });
+    assert_eq!(redirected, "redirected 1, Timeout(1) in 100ms, Request(1) to 1");
+    assert_eq!(harness.deliver(Message::Redirect { op: 1, immediate: false }), "redirected 1, Resend in 20ms");
+    assert_eq!(harness.timer(20, Timer::Resend), "Timeout(1) in 100ms, Request(1) to 2");
+    let next = "cancel Timeout(1), cancel Resend, reply 1 Absent, completed 1 Absent, \
+                invoked 2 y, Timeout(2) in 100ms, Request(2) to 0";
     assert_eq!(harness.deliver(Message::Absent(1)), next);
-    // A pause that would end too late ends the operation.
+    // The client gives up if no further attempt fits before the deadline.
     harness.now = Time::ZERO + Duration::millis(200);
-    let end = "redirected 2, no Timeout(2), no Again, 2 Unknown, answered 2 Unknown";
-    assert_eq!(harness.deliver(Message::Redirect(2, false)), end);
+    let gave_up = "redirected 2, cancel Timeout(2), cancel Resend, reply 2 Unknown, completed 2 Unknown";
+    assert_eq!(harness.deliver(Message::Redirect { op: 2, immediate: false }), gave_up);
 }
 
 #[test]

@@ -10,7 +10,7 @@ use shardlab_base::cow_log::CowLog;
 use shardlab_base::layered_map::LayeredMap;
 use shardlab_storage::{Key, Value};
 
-/// The last value that a client observed for each key, by key position.
+/// The last value that a client observed for each key, by key hash (`Key::position`).
 #[derive(Clone, Debug, Default)]
 pub struct ValueCache {
     values: LayeredMap<Value>,
@@ -23,7 +23,7 @@ const MAX_PENDING: usize = 1_024;
 /// Larger values are opaque filler instead of text.
 const MAX_READABLE_BYTES: u32 = 100;
 
-/// Pads `name` to `bytes`. Never truncates, because names must stay unique.
+/// Pads `unique_id` to `bytes`. Never truncates, because IDs must stay unique.
 fn padded(name: &str, bytes: usize) -> String {
     format!("{name:.<bytes$}")
 }
@@ -132,7 +132,7 @@ mod tests {
         [(); 3].map(|()| {
             let op =
                 cache.generate_op((verb, Key::new("k")), &workload, &mut write_count, &mut rng);
-            op.value.expect("it writes")
+            op.value.expect("a write has a value")
         })
     }
 
@@ -146,7 +146,7 @@ mod tests {
                 assert!(values[0] != values[1] && values[1] != values[2], "{values:?}");
             }
         }
-        // A put falls back to filler if the name does not fit; an append keeps the name.
+        // A put falls back to filler if the unique ID does not fit; an append keeps the unique ID.
         let sizes = |verb| values(verb, Some(2)).map(|value| value.bytes());
         assert_eq!(sizes(OpKind::Put), [2; 3]);
         assert_eq!(sizes(OpKind::Append), [4, 5, 5]);

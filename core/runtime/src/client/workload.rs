@@ -150,17 +150,18 @@ impl KeyGenerator {
 
     #[must_use]
     pub fn key(&self, number: u64) -> Key {
-        let at = usize::try_from(number).ok();
-        let known = at.and_then(|at| self.listed.0.get(at).or_else(|| self.interned.get(at)));
+        let index = usize::try_from(number).ok();
+        let known = index.and_then(|i| self.listed.0.get(i).or_else(|| self.interned.get(i)));
         known.cloned().unwrap_or_else(|| Key::new(&self.parsed_pattern.text(number)))
     }
 
     /// The number of a client's next new key. Clients use disjoint numbers.
     #[must_use]
     pub fn insert_key_number(&self, write_count: u64, client_slot: (u32, u32)) -> u64 {
+        let (client_index, client_count) = client_slot;
         u64::from(self.count)
-            + write_count * u64::from(client_slot.1.max(1))
-            + u64::from(client_slot.0)
+            + write_count * u64::from(client_count.max(1))
+            + u64::from(client_index)
     }
 
     /// Samples a key number.
@@ -291,6 +292,7 @@ impl Workload {
 
     /// Samples an exponentially distributed interval.
     pub fn sample_interval(&self, rng: &mut Rng) -> Duration {
+        // The factor is in 32.32 fixed point. The upper bound keeps later additions from overflowing.
         let factor = exponential(rng.next_u64());
         Duration(((u128::from(self.mean_interval.0) * u128::from(factor)) >> 32).clamp(1, 1 << 50)
             as u64)

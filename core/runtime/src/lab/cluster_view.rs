@@ -6,7 +6,7 @@ use core::marker::PhantomData;
 use shardlab_base::{NodeId, NodeTable, Time};
 use shardlab_sim::{DiskProfile, World};
 
-/// The current state of the nodes of one cluster of lab `P`.
+/// The current state of the nodes of one cluster of lab `L`.
 #[derive(Debug)]
 pub struct ClusterView<'w, P> {
     world: &'w World<Process>,

@@ -148,7 +148,7 @@ pub struct LabInfo {
     pub holds_keys: bool,
     /// `traffic` and client operations apply.
     pub has_clients: bool,
-    /// Nodes are simulated, as opposed to only calculated.
+    /// Nodes are simulated, as opposed to being only names in a placement analysis.
     pub has_machines: bool,
     /// All keys are placed before the run starts.
     pub is_precomputed: bool,

@@ -40,7 +40,7 @@ impl<N> Clone for Observation<'_, N> {
 
 impl<N> Copy for Observation<'_, N> {}
 
-/// What came of an event.
+/// The result of passing one event to a monitor.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct MonitorResult {
     /// The event violated an invariant.
@@ -51,19 +51,19 @@ pub struct MonitorResult {
 
 /// Monitor state and lab metrics of one cluster at `now`.
 #[derive(Debug)]
-pub struct CheckInput<'p, L, M> {
-    pub monitor: &'p L,
-    pub metrics: &'p M,
+pub struct CheckInput<'p, MonitorState, Metrics> {
+    pub monitor: &'p MonitorState,
+    pub metrics: &'p Metrics,
     pub now: Time,
 }
 
-impl<L, M> Clone for CheckInput<'_, L, M> {
+impl<MonitorState, Metrics> Clone for CheckInput<'_, MonitorState, Metrics> {
     fn clone(&self) -> Self {
         *self
     }
 }
 
-impl<L, M> Copy for CheckInput<'_, L, M> {}
+impl<MonitorState, Metrics> Copy for CheckInput<'_, MonitorState, Metrics> {}
 
 /// Monitor state and metrics of a cluster of any lab.
 #[derive(Clone, Copy, Debug)]

@@ -19,7 +19,7 @@ pub trait MetricsCollector: Default {
         node: NodeId,
         at: Time,
         seq: u32,
-        note: &Self::Event,
+        event: &Self::Event,
         common: &mut CommonMetrics,
     );
 
@@ -48,21 +48,21 @@ pub trait MetricsCollector: Default {
     }
 
     /// Sequence number of the event that best explains the named metric.
-    fn evidence(&self, _: &str, _: &CommonMetrics) -> Option<u32> {
+    fn evidence(&self, _metric: &str, _: &CommonMetrics) -> Option<u32> {
         None
     }
 
     /// The reason why the named metric has no samples, if it has none.
-    fn vacuous_reason(&self, _: &str) -> Option<&'static str> {
+    fn vacuous_reason(&self, _metric: &str) -> Option<&'static str> {
         None
     }
 
-    fn node_metric(&self, _: &str, _: NodeId) -> Option<Number> {
+    fn node_metric(&self, _metric: &str, _: NodeId) -> Option<Number> {
         None
     }
 
-    /// A metric (first argument) of a named object that is not a node (second argument).
-    fn object_metric(&self, _: &str, _: &str) -> Option<Number> {
+    /// A metric of a named object that is not a node.
+    fn object_metric(&self, _metric: &str, _object: &str) -> Option<Number> {
         None
     }
 }
@@ -207,8 +207,8 @@ impl ClusterMetrics {
                 self.lost_messages += 1;
                 return false;
             }
-            SimEventKind::Fault(fault) => self.fault(event.node, *fault, now),
-            SimEventKind::Traced(note) => self.note(event, note),
+            SimEventKind::Fault(fault) => self.record_fault(event.node, *fault, now),
+            SimEventKind::Traced(traced) => self.record_trace_event(event, traced),
             SimEventKind::Delivered { .. }
             | SimEventKind::TimerFired(_)
             | SimEventKind::WriteCompleted { .. }
@@ -227,7 +227,7 @@ impl ClusterMetrics {
         true
     }
 
-    fn fault(&mut self, node: NodeId, fault: Fault, now: Time) {
+    fn record_fault(&mut self, node: NodeId, fault: Fault, now: Time) {
         match fault {
             Fault::Started | Fault::Resumed => self.common.ledger.set_running(node, true, now),
             Fault::Crashed | Fault::Halted | Fault::Paused => {
@@ -242,19 +242,19 @@ impl ClusterMetrics {
         }
     }
 
-    fn note(&mut self, event: &Event<Process>, note: &TraceEvent) {
+    fn record_trace_event(&mut self, event: &Event<Process>, traced: &TraceEvent) {
         let (node, at, seq) = (event.node, event.at, event.seq);
-        match note {
-            TraceEvent::Client(note) => {
+        match traced {
+            TraceEvent::Client(client_event) => {
                 if let Some(completed) =
-                    self.client.record_event(node, at, seq, note, &mut self.common)
+                    self.client.record_event(node, at, seq, client_event, &mut self.common)
                 {
                     self.lab.record_completion(&completed, at);
                 }
             }
-            TraceEvent::Script(note) => self.record_script_event(node, at, note),
-            note => {
-                self.lab.record_event(node, at, seq, note, &mut self.common);
+            TraceEvent::Script(script_event) => self.record_script_event(node, at, script_event),
+            lab_event => {
+                self.lab.record_event(node, at, seq, lab_event, &mut self.common);
                 if let Some(item) = self.common.implicit_ack.take() {
                     self.client.acknowledge(&item, (at, at), &mut self.common);
                 }
@@ -262,16 +262,16 @@ impl ClusterMetrics {
         }
     }
 
-    fn record_script_event(&mut self, node: NodeId, at: Time, note: &ScriptEvent) {
-        match note {
+    fn record_script_event(&mut self, node: NodeId, at: Time, event: &ScriptEvent) {
+        match event {
             ScriptEvent::Loaded(batch) => {
                 for item in &batch.items {
                     self.common.ledger.record_replica(node, item, at);
                     self.common.ledger.acknowledge(item, Time::ZERO, at);
                 }
             }
-            ScriptEvent::Explained { touched, total: of, .. } => {
-                self.scanned_partitions = Some((*touched, *of));
+            ScriptEvent::Explained { touched, total, .. } => {
+                self.scanned_partitions = Some((*touched, *total));
             }
             ScriptEvent::Caption(_) | ScriptEvent::Stopped => {}
         }

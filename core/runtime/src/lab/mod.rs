@@ -75,9 +75,7 @@ impl ScriptEvent {
     fn describe(&self) -> EventDescription {
         match self {
             Self::Loaded(batch) => {
-                let is = if batch.items.len() == 1 { "is" } else { "are" };
-                let text =
-                    format!("{} {is} there at the start", pluralize(batch.items.len(), "key"));
+                let text = format!("preloaded {}", pluralize(batch.items.len(), "key"));
                 EventDescription::new(TimelineLane::Network, "loaded", text)
             }
             Self::Explained { tree, .. } => EventDescription::new(
@@ -86,12 +84,12 @@ impl ScriptEvent {
                 String::from(tree.trim_end()),
             ),
             Self::Caption(text) => {
-                EventDescription::new(TimelineLane::Protocol, "said", String::from(&**text))
+                EventDescription::new(TimelineLane::Protocol, "caption", String::from(&**text))
             }
             Self::Stopped => EventDescription::new(
                 TimelineLane::Protocol,
                 "stopped",
-                String::from("the run was stopped here"),
+                String::from("run stopped by the scenario"),
             ),
         }
     }

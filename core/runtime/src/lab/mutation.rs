@@ -4,6 +4,8 @@ use alloc::rc::Rc;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MessageMutation {
+    /// Replaces the message's Raft term.
     Term(u32),
+    /// Replaces the value that the message carries.
     Value(Rc<str>),
 }

@@ -1,5 +1,6 @@
 //! The set of labs that a scenario can use.
 
+use crate::scenario::aliases;
 use super::{
     CommonConfig, Invariant, InvariantRef, Lab, LabCommand, LabInfo, LabMetrics, MetricsCollector,
     OperationMode, Setup, Spec,
@@ -52,9 +53,9 @@ impl Registration {
             bugs: || L::BUGS.iter().map(|(_, word, description)| (*word, *description)).collect(),
             invariant: |word| L::Invariant::from_keyword(word).map(InvariantRef::new::<L>),
             metric: |word, clusters, now| {
-                let command = clusters.iter().filter_map(|metrics| metrics.get::<L>());
-                command.clone().next()?;
-                L::Metrics::aggregate(word, &command, now)
+                let lab_metrics = clusters.iter().filter_map(|metrics| metrics.get::<L>());
+                lab_metrics.clone().next()?;
+                L::Metrics::aggregate(word, &lab_metrics, now)
             },
         }
     }
@@ -77,7 +78,7 @@ impl PartialEq for Registration {
 pub struct Registry(&'static [&'static Registration]);
 
 fn defines(keywords: &[KeywordDoc], word: &str) -> bool {
-    keywords.iter().any(|(keyword, _)| *keyword == word)
+    keywords.iter().any(|(known, _)| *known == word)
 }
 
 impl Registry {
@@ -105,10 +106,10 @@ impl Registry {
         self.iter().flat_map(|lab| (lab.bugs)())
     }
 
-    /// Looks a planted bug up by keyword.
+    /// Looks a planted bug up by keyword or legacy alias.
     #[must_use]
     pub fn bug(self, word: &str) -> Option<Bug> {
-        self.bugs().find(|(keyword, _)| *keyword == word).map(|(keyword, _)| Bug(keyword))
+        self.bugs().find(|(known, _)| *known == aliases::resolve(aliases::BUGS, word)).map(|(known, _)| Bug(known))
     }
 
     /// Looks an invariant up by keyword.
@@ -119,7 +120,7 @@ impl Registry {
         client_invariant.or_else(|| self.iter().find_map(|lab| (lab.invariant)(word)))
     }
 
-    /// The lab whose cluster statement starts with `word`.
+    /// The lab whose cluster statement starts with `keyword`.
     pub(crate) fn declared_by(self, word: &str) -> Option<&'static Registration> {
         self.iter().find(|lab| (lab.declares)(word))
     }
@@ -173,8 +174,8 @@ impl Registry {
         }
         let modes: Vec<KeywordDoc> = self.keywords(|lab| lab.operation_modes).collect();
         match reader.next_token() {
-            Some(token) => reader.unknown("way to read", token, &modes),
-            None => reader.fail(String::from("In which way? Such as: c1: get x by lease")),
+            Some(token) => reader.unknown("read mode", token, &modes),
+            None => reader.expected_next("a read mode, as in `c1: get x by lease`"),
         }
     }
 }

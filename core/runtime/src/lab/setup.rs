@@ -80,12 +80,12 @@ impl CommonConfig {
         match reader.peek_text() {
             "timeout" => {
                 reader.next_token();
-                *wait = reader.duration("how long a client waits for an answer")?;
+                *wait = reader.duration("a client timeout per attempt")?;
                 *deadline = (*deadline).max(*wait);
             }
             "deadline" => {
                 reader.next_token();
-                *deadline = reader.duration("how long a client tries in all")?;
+                *deadline = reader.duration("a client deadline across all attempts")?;
             }
             _ => return Ok(false),
         }
@@ -253,7 +253,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
 
     /// Parses one of `LabInfo::operation_modes`.
     fn parse_mode(reader: &mut Reader<'_, '_>) -> ParseResult<Self::Mode> {
-        reader.fail(String::from("There is one way only."))
+        reader.fail(String::from("this lab has no operation modes"))
     }
 
     /// Parses a command after its keyword. An empty list of target nodes means all.
@@ -261,7 +261,7 @@ pub trait Setup: Capabilities + Debug + Eq + Sized + 'static {
         keyword: &str,
         reader: &mut Reader<'_, '_>,
     ) -> ParseResult<(Vec<String>, Self::Command)> {
-        reader.fail(alloc::format!("\"{keyword}\" is no order."))
+        reader.fail(alloc::format!("unknown command `{keyword}`"))
     }
 
     /// Translates a command into a request; `None` if it does not apply to the node.
@@ -521,7 +521,8 @@ pub trait Capabilities {
         false
     }
 
-    fn shows_metrics_first(&self, _is_alone: bool) -> bool {
+    /// Whether the UI leads with this cluster's metrics.
+    fn shows_metrics_first(&self, _is_only_cluster: bool) -> bool {
         self.has_builtin_workload()
     }
 

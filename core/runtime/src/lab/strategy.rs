@@ -25,24 +25,24 @@ const MAX_SIMULATED_MAGLEV_SIZE: u64 = 655_373;
 const MAX_VALUES: usize = 1_000;
 
 pub const STRATEGIES: &[KeywordDoc] = &[
-    ("ring", "the first node clockwise on a circle"),
-    ("modulo", "the rest of a division by the number of nodes"),
-    ("rendezvous", "the node with the highest score for the key"),
-    ("skeleton", "the highest score at each branch of a tree"),
-    ("jump", "jumps from bucket to bucket"),
-    ("maglev", "a table that nodes fill in turns"),
-    ("multiprobe", "the nearest point to one of several probes"),
-    ("bounded", "a ring on which full nodes send keys on; in a placement analysis only"),
-    ("anchor", "working buckets among a fixed set"),
-    ("slots", "16,384 slots by CRC16 with {tags}, and a map"),
-    ("logical", "logical shards and a map"),
-    ("range", "keys in order, cut at split points"),
-    ("list", "the first part of a key decides, by a list"),
-    ("layered", "partitions of partitions: by value, by range, by hash"),
-    ("directory", "an entry for each tenant"),
-    ("ketama", "a ring as memcached clients lay it"),
-    ("cassandra", "Murmur3 tokens at even distances"),
-    ("md5ring", "md5(key) % 2^32, points node:0, node:1 …"),
+    ("ring", "consistent hashing; a key belongs to the next node clockwise on the ring"),
+    ("modulo", "the key's hash modulo the node count"),
+    ("rendezvous", "rendezvous hashing; a key belongs to the node with the highest score"),
+    ("skeleton", "hierarchical rendezvous hashing over a tree of nodes"),
+    ("jump", "jump consistent hashing"),
+    ("maglev", "Maglev hashing, with a lookup table that nodes fill round-robin"),
+    ("multiprobe", "multi-probe consistent hashing; the token closest to any probe wins"),
+    ("bounded", "consistent hashing with bounded loads; placement analyses only"),
+    ("anchor", "AnchorHash, over a fixed-capacity set of buckets"),
+    ("slots", "16,384 CRC16 hash slots with {tags}, as in Redis Cluster"),
+    ("logical", "a fixed number of logical shards, mapped to nodes"),
+    ("range", "range partitioning at split points"),
+    ("list", "list partitioning on the first component of the key"),
+    ("layered", "multi-level partitioning by list, range or hash"),
+    ("directory", "a lookup table with one entry per tenant"),
+    ("ketama", "the Ketama ring used by memcached clients"),
+    ("cassandra", "evenly spaced Murmur3 tokens"),
+    ("md5ring", "a 32-bit MD5 ring with tokens hashed from node:0, node:1 …"),
 ];
 
 /// Parses node and strategy options. `parse_lab_option` is tried first and returns whether it
@@ -101,16 +101,16 @@ fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) ->
     }
     match (&mut spec.strategy, reader.peek_text()) {
         (Strategy::ManualRing { points }, _) if is_explicit_point => {
-            let name = Rc::<str>::from(reader.word("the name of a node")?);
+            let name = Rc::<str>::from(reader.word("a node name")?);
             reader.accept("at");
-            let share = reader.fraction("a place on the circle")?;
+            let share = reader.fraction("a ring position")?;
             let mut all = points.to_vec();
             all.push((
                 name,
                 ((u128::from(share) << 64) / 1_000_000).min(u128::from(u64::MAX)) as u64,
             ));
             if all.len() > MAX_VALUES {
-                return reader.fail(format!("There can be {MAX_VALUES} points."));
+                return reader.fail(format!("too many ring points; the limit is {MAX_VALUES}"));
             }
             *points = all.into();
         }
@@ -122,10 +122,10 @@ fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) ->
             let known: Vec<(&str, &str)> =
                 HashFunction::ALL.iter().map(|family| (family.name(), "")).collect();
             let Some(token) = reader.next_token() else {
-                return reader.fail(String::from("By which hash? Such as: hash murmur3"));
+                return reader.expected_next("a hash function, such as `murmur3`");
             };
             let Some(family) = HashFunction::from_name(token.raw) else {
-                return reader.unknown("hash", token, &known);
+                return reader.unknown("hash function", token, &known);
             };
             *circle = match circle {
                 HashSpace::Short(_) => HashSpace::Short(family),
@@ -143,7 +143,7 @@ fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) ->
             while reader.peek().is_some_and(|token| token.raw != ",") {
                 found.push(reader.text("a key, such as \"m\"")?.into());
                 if found.len() > MAX_VALUES {
-                    return reader.fail(format!("There can be {MAX_VALUES} split points."));
+                    return reader.fail(format!("too many split points; the limit is {MAX_VALUES}"));
                 }
             }
             *splits = found.into();
@@ -151,19 +151,19 @@ fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) ->
         (Strategy::Range { split_threshold: max_keys, .. }, "at") => {
             reader.next_token();
             reader.accept("most");
-            *max_keys = Some(reader.count("a number of keys", 2, 1_000_000)? as u32);
+            *max_keys = Some(reader.count("a key count", 2, 1_000_000)? as u32);
             reader.accept("keys");
         }
         (Strategy::List { values }, _) if !starts_with_digit(reader) => {
-            let value = Rc::<str>::from(reader.text("a value, such as eu")?);
+            let value = Rc::<str>::from(reader.text("a list value, such as `eu`")?);
             if !reader.accept("on") {
-                return reader.fail(String::from("A value is laid on a node so: eu on n1"));
+                return reader.expected_next("`on` and a node name, as in `eu on n1`");
             }
-            let node = Rc::<str>::from(reader.word("the name of a node")?);
+            let node = Rc::<str>::from(reader.word("a node name")?);
             let mut all = values.to_vec();
             all.push((value, node));
             if all.len() > MAX_VALUES {
-                return reader.fail(format!("There can be {MAX_VALUES} values."));
+                return reader.fail(format!("too many list values; the limit is {MAX_VALUES}"));
             }
             *values = all.into();
         }
@@ -173,7 +173,7 @@ fn parse_keyword_option(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) ->
             all.push(level);
             let count = all.iter().fold(1_u32, |count, level| count.saturating_mul(level.len()));
             if count > MAX_PARTITIONS {
-                return reader.fail(format!("There can be {MAX_PARTITIONS} partitions in all."));
+                return reader.fail(format!("too many partitions across all levels; the limit is {MAX_PARTITIONS}"));
             }
             *levels = all.into();
         }
@@ -187,21 +187,22 @@ fn starts_with_digit(reader: &Reader<'_, '_>) -> bool {
         && reader.peek().is_some_and(|token| token.kind == TokenKind::Word)
 }
 
-/// `region by eu us ap`, `month from 2026-01 2026-02`, `user hash 4`
+/// Parses a partitioning level, such as `region by eu us`, `month from 2026-01` or `user hash 4`.
+/// `part` is the index of the key component that the level partitions on.
 fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionLevel> {
-    let column = Rc::<str>::from(reader.word("the name of a column")?);
-    let method = reader.word("by, from or hash")?;
+    let column = Rc::<str>::from(reader.word("a column name")?);
+    let method = reader.word("`by`, `from` or `hash`")?;
     let values = |reader: &mut Reader<'_, '_>| -> ParseResult<Rc<[Rc<str>]>> {
         let mut found: Vec<Rc<str>> = Vec::new();
         while reader.peek().is_some_and(|token| token.raw != ",") {
             found.push(reader.text("a value")?.into());
         }
         if found.is_empty() || found.len() > MAX_VALUES {
-            return reader.fail(format!("Here should be one to {MAX_VALUES} values."));
+            return reader.fail(format!("expected 1 to {MAX_VALUES} values, found {}", found.len()));
         }
         Ok(found.into())
     };
-    let cut = match method {
+    let method = match method {
         "by" => PartitionMethod::Values(values(reader)?),
         "from" => {
             let mut sorted = values(reader)?.to_vec();
@@ -211,40 +212,40 @@ fn parse_level(reader: &mut Reader<'_, '_>, part: u32) -> ParseResult<PartitionL
         }
         "hash" => {
             reader.accept("into");
-            PartitionMethod::Hash(reader.count("a number of partitions", 1, 4_096)? as u32)
+            PartitionMethod::Hash(reader.count("a partition count", 1, 4_096)? as u32)
         }
         other => {
             return reader.fail_not_one_of(other, &["by", "from", "hash"]);
         }
     };
     let whole = &*column == "key";
-    Ok(PartitionLevel { column, part: (!whole).then_some(part), method: cut })
+    Ok(PartitionLevel { column, part: (!whole).then_some(part), method })
 }
 
 /// Effectively unbounded: each option checks its own range.
 const MAX_COUNT: u64 = 1 << 40;
 
-/// `10 nodes`, `150 vnodes`, `21 probes` and so on.
+/// Parses an option that starts with a number, such as `10 nodes` or `150 vnodes`.
 fn parse_numeric_option(
     reader: &mut Reader<'_, '_>,
     spec: &mut CommonConfig,
     is_simulated: bool,
 ) -> ParseResult<()> {
     if reader.peek_text().ends_with('%') {
-        let share = reader.fraction("by how much a node may be above the mean")?;
+        let share = reader.fraction("the allowed load above the mean")?;
         return match (&mut spec.strategy, reader.accept("over")) {
-            (Strategy::Bounded { slack_percent: over, .. }, true) => {
-                *over = (share / 10_000).max(1);
+            (Strategy::Bounded { slack_percent, .. }, true) => {
+                *slack_percent = (share / 10_000).max(1);
                 Ok(())
             }
-            _ => reader.fail(String::from("What is this a share of? Such as: bounded, 25% over")),
+            _ => reader.fail(String::from("a percentage is only valid as the load bound of `bounded`, as in `25% over`")),
         };
     }
     let count = reader.count("a number of nodes, vnodes or replicas", 0, MAX_COUNT)?;
     let option = reader.peek_text();
     let limits = |low: u64, high: u64| match count {
         n if (low..=high).contains(&n) => Ok(n as u32),
-        _ => Err(format!("There can be {low} to {high} {option}.")),
+        _ => Err(format!("expected {low} to {high} {option}, found {count}")),
     };
     let result = match (option, &mut spec.strategy) {
         ("nodes" | "node", _) => limits(1, MAX_NODES).map(|n| spec.nodes = n),
@@ -267,7 +268,7 @@ fn parse_numeric_option(
                 (32, HashSpace::Wide(family)) => *circle = HashSpace::Short(family),
                 (64, HashSpace::Short(family)) => *circle = HashSpace::Wide(family),
                 (32 | 64, _) => {}
-                _ => return reader.fail(String::from("A circle has 32 or 64 bits.")),
+                _ => return reader.fail(format!("expected 32 or 64 bits, found {count}")),
             }
             Ok(())
         }
@@ -279,27 +280,25 @@ fn parse_numeric_option(
             limits(1, MAX_SLOTS).map(|n| *count = n)
         }
         ("probes", Strategy::MultiProbe { probes }) => limits(1, 1_000).map(|n| *probes = n),
-        ("children", Strategy::Skeleton { fanout: fan }) => limits(2, 64).map(|n| *fan = n),
+        ("children", Strategy::Skeleton { fanout }) => limits(2, 64).map(|n| *fanout = n),
         ("buckets", Strategy::Anchor { capacity }) => limits(1, 65_536).map(|n| *capacity = n),
-        ("ranges", Strategy::Range { ranges_per_node: each, .. }) => {
-            let result = limits(1, 1_000).map(|n| *each = n);
+        ("ranges", Strategy::Range { ranges_per_node, .. }) => {
+            let result = limits(1, 1_000).map(|n| *ranges_per_node = n);
             if reader.peek_second().is_some_and(|token| token.raw == "each") {
                 reader.next_token();
             }
             result
         }
-        ("vnodes" | "vnode", _) => Err(String::from("Only a ring has vnodes.")),
+        ("vnodes" | "vnode", _) => Err(String::from("`vnodes` applies only to `ring`, `md5ring` and `bounded`")),
         ("replicas" | "replica" | "copies", _) => {
-            let message = "In a placement analysis keys lie on one node each; only clusters that run have copies.";
+            let message = "`replicas` requires a simulated cluster; a placement analysis assigns \
+             each key to one node";
             Err(String::from(message))
         }
         (other, strategy) => Err(format!(
-            "\"{other}\" is nothing that {} has. It has: {}.",
+            "unknown `{}` option `{other}`; expected one of: {}",
             strategy.keyword(),
-            match is_simulated {
-                true => option_hint(strategy),
-                false => option_hint(strategy).trim_end_matches(", replicas"),
-            }
+            option_hint(strategy, is_simulated),
         )),
     };
     reader.next_token();
@@ -310,22 +309,25 @@ fn parse_numeric_option(
 }
 
 /// A strategy's options, for error messages.
-fn option_hint(strategy: &Strategy) -> &'static str {
-    match strategy {
+fn option_hint(strategy: &Strategy, is_simulated: bool) -> String {
+    let options = match strategy {
         Strategy::Ring { space: HashSpace::Wide(_) | HashSpace::Short(_), .. } => {
-            "nodes, vnodes, 32 bits, hash murmur3, replicas"
+            "nodes, vnodes, 32 bits, hash murmur3"
         }
         Strategy::Bounded { .. } => "nodes, vnodes, 25% over",
-        Strategy::Maglev { .. } => "nodes, slots, replicas",
-        Strategy::MultiProbe { .. } => "nodes, probes, replicas",
-        Strategy::Skeleton { .. } => "nodes, children, replicas",
-        Strategy::Anchor { .. } => "nodes, buckets, replicas",
-        Strategy::Slots { .. } => "nodes, slots or shards, replicas",
-        Strategy::Range { .. } => "nodes, split at \"m\", ranges each, at most 1000 keys, replicas",
-        Strategy::List { .. } => "nodes, eu on n1, replicas",
+        Strategy::Maglev { .. } => "nodes, slots",
+        Strategy::MultiProbe { .. } => "nodes, probes",
+        Strategy::Skeleton { .. } => "nodes, children",
+        Strategy::Anchor { .. } => "nodes, buckets",
+        Strategy::Slots { .. } => "nodes, slots or shards",
+        Strategy::Range { .. } => "nodes, split at \"m\", ranges each, at most 1000 keys",
+        Strategy::List { .. } => "nodes, eu on n1",
         Strategy::Layered { .. } => "nodes, region by eu us, month from 2026-01, user hash 4",
-        _ => "nodes, replicas",
-    }
+        _ => "nodes",
+    };
+    let lists_replicas =
+        is_simulated && !matches!(strategy, Strategy::Bounded { .. } | Strategy::Layered { .. });
+    if lists_replicas { format!("{options}, replicas") } else { options.into() }
 }
 
 /// Applies defaults and checks that depend on several options.
@@ -345,13 +347,14 @@ fn finalize(reader: &mut Reader<'_, '_>, spec: &mut CommonConfig) -> ParseResult
         }
         Strategy::Layered { levels } if levels.is_empty() => {
             return reader.fail(String::from(
-                "By which columns? Such as: layered a: 4 nodes, region by eu us, user hash 4",
+                "`layered` needs at least one partitioning level, as in `layered a: 4 nodes, \
+                 region by eu us, user hash 4`",
             ));
         }
         _ => 1,
     };
     if u64::from(spec.nodes) * points > MAX_RING_POINTS {
-        return reader.fail(format!("A ring has at most {MAX_RING_POINTS} points in all."));
+        return reader.fail(format!("too many ring points across all nodes; the limit is {MAX_RING_POINTS}"));
     }
     Ok(())
 }

@@ -105,7 +105,7 @@ mod tests {
             let mut one = Histogram::default();
             one.add(Duration(micros));
             let got = one.quantile(500).0;
-            assert_eq!(got, micros, "equal spans have exact percentiles");
+            assert_eq!(got, micros, "the quantile of a single sample is exact");
             one.add(Duration(2 * micros));
             let got = one.quantile(500).0;
             assert!((micros..=micros + micros / 32).contains(&got), "{micros}: {got}");

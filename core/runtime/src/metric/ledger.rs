@@ -40,7 +40,7 @@ pub struct TransferStats {
     pub bytes: u64,
 }
 
-/// Hinted handoff entries as `(holder, hint ID, version)`, by key position. Hints are not readable
+/// Hinted handoff entries as `(holder, hint ID, version)`, by key hash. Hints are not readable
 /// but prevent loss.
 type HintedVersions = BTreeMap<u64, Vec<(NodeId, u64, Version)>>;
 
@@ -118,7 +118,7 @@ impl ReplicaLedger {
         let count = |number: &mut u64, before: bool, after: bool| {
             *number = *number + u64::from(after) - u64::from(before);
         };
-        if let Some(disks) = &mut self.disks {
+        if let Some(logs) = &mut self.disks {
             let before = (entry.acknowledged, entry.is_tombstone);
             change(entry, &mut self.node_usage, &mut self.hints);
             let after = (entry.acknowledged, entry.is_tombstone);
@@ -126,8 +126,8 @@ impl ReplicaLedger {
                 return;
             }
             count(&mut self.keys, before.0 > Version(0) && !before.1, entry.is_live());
-            disks.adjust_count(before, false);
-            disks.adjust_count(after, true);
+            logs.adjust_count(before, false);
+            logs.adjust_count(after, true);
             self.recount_from_logs(now);
             return;
         }
@@ -190,7 +190,7 @@ impl ReplicaLedger {
         self.lost = disks.keys_after(best);
         self.unavailable = reached.map_or(self.keys, |upto| disks.keys_after(upto));
         self.peak_unavailable = self.peak_unavailable.max(self.unavailable);
-        // A log's keys become unavailable together, so track them under a single position.
+        // A log's keys become unavailable together, so track them under a single dummy hash.
         match self.unavailable {
             0 => self.unavailability.end(0, now),
             _ if self.unavailability.since.is_empty() => self.unavailability.begin(0, now),
@@ -386,6 +386,6 @@ mod tests {
                 assert_eq!(usage.bytes, disk.values().map(Item::bytes).sum::<u64>(), "step {step}");
             }
         }
-        assert!(longer > 200 && shorter > 200, "{longer} {shorter}");
+        assert!(longer > 200 && shorter > 200, "too few size changes: {longer} grew, {shorter} shrank");
     }
 }

@@ -3,8 +3,7 @@
 //! Metrics are folds over the trace, defined in `client::metrics`, `lab::metrics` and each lab.
 //! They are cheap to clone, so every checkpoint carries its own.
 //!
-//! Invariant: metrics never influence a run, and every value is measured rather than taken from the
-//! literature.
+//! Invariant: metrics never influence a run, and every value is measured from the trace.
 
 pub mod histogram;
 pub mod ledger;

@@ -47,7 +47,7 @@ impl Keyed for KeyHistory {
 pub struct WriteHistory(CowMap<KeyHistory>);
 
 impl WriteHistory {
-    /// Records an acknowledged write. `before` is the key's previous latest acknowledgement.
+    /// Records an acknowledged write. `previous_ack` is the key's latest one before it.
     pub fn acknowledge(
         &mut self,
         item: &Item,
@@ -120,8 +120,8 @@ impl WriteHistory {
             .is_some_and(|history| history.writes.iter().any(|write| write.acked_at >= at))
     }
 
-    /// Whether some acknowledged delete is followed by no write acknowledged by `at`. `last` is the
-    /// latest start time of those writes.
+    /// Whether some acknowledged delete is followed by no write acknowledged by `at`.
+    /// `last_write_start` is the latest start time of those writes.
     #[must_use]
     pub fn explains_absence(&self, key: &Key, (last, at): (Time, Time)) -> bool {
         let Some(history) = self.0.get(key) else { return false };
@@ -223,9 +223,9 @@ mod tests {
         };
         let missed =
             |found, last, at| history.stale_since(&key, Version(found), newest(last), Time(at));
-        assert_eq!(missed(7, 30, 50), Some(Time(40)), "it was asked for before b, and b was over");
-        assert_eq!(missed(3, 30, 50), None, "b is the last one, whatever the store thinks");
-        assert_eq!(missed(7, 10, 35), None, "b was still under way");
+        assert_eq!(missed(7, 30, 50), Some(Time(40)), "reading a is stale once the later write b is acknowledged");
+        assert_eq!(missed(3, 30, 50), None, "b is the latest write in real time, despite its lower version");
+        assert_eq!(missed(7, 10, 35), None, "b was not yet acknowledged when the read began");
         // Concurrent writes are ordered by version.
         let mut history = WriteHistory::default();
         history.acknowledge(&item(7, Some("a")), None, Time(10), Time(25));

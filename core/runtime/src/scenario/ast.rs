@@ -36,7 +36,7 @@ pub struct Scenario {
     pub tables: Vec<TableSpec>,
     /// The parameter sweep.
     pub vary: Option<VarySpec>,
-    /// Names for sets of nodes.
+    /// Named node sets, as (group name, member names).
     pub groups: Vec<(String, Vec<String>)>,
     /// Enabled planted bugs.
     pub bugs: Vec<Bug>,
@@ -44,6 +44,7 @@ pub struct Scenario {
     /// In source order.
     pub statements: Vec<Statement>,
     pub expectations: Vec<Expectation>,
+    /// The source lines with normalized whitespace, as `print` writes them.
     pub(super) canonical_lines: Vec<String>,
 }
 
@@ -85,15 +86,14 @@ impl Scenario {
     /// Whether the cluster has traffic and all of it is closed-loop.
     #[must_use]
     pub fn is_closed_loop(&self, cluster: &str) -> bool {
-        let all = self.statements.iter().filter_map(|statement| match &statement.command {
-            Command::Traffic(it)
-                if it.cluster.as_deref().is_none_or(|subject| subject == cluster) =>
-            {
-                Some(it)
+        let traffic = self.statements.iter().filter_map(|statement| match &statement.command {
+            Command::Traffic(spec) if spec.cluster.as_deref().is_none_or(|name| name == cluster) => {
+                Some(spec)
             }
             _ => None,
         });
-        all.map(|it| it.think_time.is_some()).reduce(|all, one| all && one) == Some(true)
+        let mut traffic = traffic.peekable();
+        traffic.peek().is_some() && traffic.all(|spec| spec.think_time.is_some())
     }
 
     /// Whether a sweep should plot placement instead of client metrics: there is no workload, or
@@ -152,7 +152,7 @@ impl Scenario {
             || self.locations.iter().any(|site| site.name == name)
     }
 
-    /// The time of the next session step that has no explicit time.
+    /// The default time of the next session step (a statement such as `t1: commit`).
     #[must_use]
     pub fn next_step_time(&self) -> Time {
         let steps = self.statements.iter().rev().filter(|statement| statement.command.is_step());
@@ -200,6 +200,7 @@ pub struct LocationSpec {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LoadSource {
+    /// A key template such as `user:{n}`.
     Pattern(String),
     List(Vec<String>),
     File {
@@ -212,7 +213,7 @@ pub enum LoadSource {
 /// Keys to preload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LoadSpec {
-    /// For which cluster; all if `None`.
+    /// The target cluster; all clusters if `None`.
     pub cluster: Option<String>,
     pub count: u32,
     /// The size of the full key set, if `count` is a sample.
@@ -222,13 +223,15 @@ pub struct LoadSpec {
 }
 
 impl LoadSpec {
-    /// With a million hashed keys, shares are accurate to 0.1 % at 95 % confidence.
+    /// A notice for the user if only a sample is loaded. With a million hashed keys, each node's
+    /// fraction of the keys is accurate to 0.1 % at 95 % confidence.
     #[must_use]
     pub fn sampling_notice(&self) -> Option<String> {
         let [count, total] =
             [self.count.into(), self.sampled_from?].map(|it| Number::count(it).format());
         Some(alloc::format!(
-            "A sample: the first {count} keys stand for {total}. Where keys are hashed, a share of them is right within 0.1 %; counts and bytes are those of the sample."
+            "sampling the first {count} of {total} keys; with hash placement, percentages are \
+             accurate to 0.1 %, but counts and sizes cover only the sample"
         ))
     }
 }
@@ -237,7 +240,7 @@ impl LoadSpec {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TrafficSpec {
     pub name: String,
-    /// For which cluster; all if `None`.
+    /// The target cluster; all clusters if `None`.
     pub cluster: Option<String>,
     /// Total operations per second, in millionths.
     pub rate: u64,
@@ -264,7 +267,7 @@ pub enum When {
     Every {
         every: Duration,
         from: Time,
-        /// Until when; to the end if `None`.
+        /// Defaults to the end of the run.
         until: Option<Time>,
     },
     /// Triggered by an event.
@@ -288,6 +291,7 @@ pub struct Statement {
     pub command: Command,
 }
 
+/// The action of a statement. Every `Vec<String>` lists names of nodes or node sets.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Command {
     Crash(Vec<String>),
@@ -343,7 +347,7 @@ pub enum Command {
     Join(Vec<String>, u32),
     AddLearner(Vec<String>),
     Leave(Vec<String>),
-    /// Give nodes another weight, in hundredths.
+    /// Sets the weight of nodes, in hundredths.
     Weight(Vec<String>, u32),
     /// Splits a range at the key.
     Split(Subject, String),
@@ -353,21 +357,20 @@ pub enum Command {
     Move(Subject, String, String),
     /// Shows partition pruning for a query.
     Explain(Subject, Vec<Condition>),
-    /// Client and key.
     Get(String, String),
-    /// Client, key and value.
     Put(String, String, String),
-    /// Client and key.
     Delete(String, String),
-    /// Client, atomic batch and mode.
+    /// Client operations that execute atomically.
     Batch(String, Vec<Op>, Option<OperationMode>),
+    /// A command that a lab defines.
     Lab(TargetedCommand),
     Traffic(TrafficSpec),
+    /// Stops the traffic with this name.
     StopTraffic(String),
     Nemesis(NemesisSpec),
-    /// Show a caption.
+    /// Shows a caption.
     Say(String),
-    /// End the run.
+    /// Ends the run.
     Stop,
 }
 
@@ -382,17 +385,17 @@ impl Command {
 /// Changes to a disk profile; `None` leaves a property unchanged.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DiskChange {
-    /// How long a write takes.
+    /// Write latency.
     pub write: Option<DelayDistribution>,
-    /// How long a sync takes.
+    /// Fsync latency.
     pub sync: Option<DelayDistribution>,
-    /// How many syncs run at once.
+    /// Queue depth: the maximum number of concurrent fsyncs.
     pub depth: Option<u32>,
-    /// Whether one sync covers all that was written before it began.
+    /// Whether one fsync covers all writes issued before it started.
     pub group_commit: Option<bool>,
-    /// Bytes a second; 0 for no limit.
+    /// Bytes per second; 0 for no limit.
     pub bandwidth: Option<u64>,
-    /// Delay between acknowledging a write and making it durable; `Some(None)` for an honest disk.
+    /// Delay between acknowledging a write and making it durable; `Some(None)` removes the delay.
     pub durability_lag: Option<Option<Duration>>,
     /// Capacity in bytes; `Some(None)` for no limit.
     pub size: Option<Option<u64>>,
@@ -423,6 +426,7 @@ pub enum TemporalQuantifier {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Assertion {
+    /// The invariant with this keyword holds for the subject.
     Invariant(String, Subject),
     Metric { metric: MetricName, comparison: Comparison, expected: Expected },
 }
@@ -461,7 +465,7 @@ pub enum Comparison {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Expected {
     Number(i64),
-    /// A range, both ends included.
+    /// Inclusive lower and upper bounds.
     Range(i64, i64),
     Metric(MetricName),
 }

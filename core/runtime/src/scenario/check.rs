@@ -17,6 +17,10 @@ pub(super) const MAX_NAMES: usize = 20_000;
 
 /// Limit on preloaded key replicas across all clusters.
 pub(super) const MAX_KEY_REPLICAS: u64 = 4_000_000;
+/// Spelling suggestions are costly, so they stop after this many diagnostics.
+const MAX_SUGGESTIONS: usize = 50;
+/// Scenarios with this many names get no spelling suggestions.
+const MAX_SUGGESTION_CANDIDATES: usize = 3_000;
 
 /// Drops all loads if they would not fit in a browser's memory.
 pub(super) fn limit_load_size(
@@ -41,8 +45,8 @@ pub(super) fn limit_load_size(
         let mut reader = Reader::new(line, diagnostics);
         let whole = reader.statement_span();
         let message = format!(
-            "That is {all} copies of keys in all clusters; a scenario holds at most {MAX_KEY_REPLICAS}. \
-             Nothing was loaded."
+            "too many key replicas across all clusters: {all} (at most {MAX_KEY_REPLICAS}); no \
+             keys were loaded"
         );
         reader.error_at(whole, message, None);
     }
@@ -67,7 +71,7 @@ pub(super) fn duplicate_headers(
                     start: whole.0,
                     end: whole.1,
                     message: format!(
-                        "\"{keyword}\" stands in line {} already; this one counts.",
+                        "duplicate `{keyword}` overrides the one on line {}",
                         previous.number
                     ),
                     suggestion: None,
@@ -114,18 +118,18 @@ pub(super) fn unsupported_commands(scenario: &Scenario, diagnostics: &mut Vec<Di
             continue;
         }
         let message = match &statement.command {
-            Command::Batch(_, _, Some(_)) => String::from("No store here can do this in that way."),
+            Command::Batch(_, _, Some(_)) => String::from("no cluster supports this operation in the requested mode"),
             Command::Lab(it) => {
                 format!(
-                    "Only the nodes of a \"{}\" cluster understand this.",
+                    "this command requires a `{}` cluster",
                     it.command.lab().keyword()
                 )
             }
             Command::Batch(_, ops, None) if ops.len() > 1 => String::from(
-                "Only a replicated store understands this. Such as: raft 3 nodes. A sharded store can put or delete two \
-                 different keys at once.",
+                "this batch requires a consensus cluster, such as `raft 3 nodes`; a sharded \
+                 store can only batch puts or deletes of two distinct keys",
             ),
-            _ => String::from("Only a replicated store understands this. Such as: raft 3 nodes"),
+            _ => String::from("this command requires a consensus cluster, such as `raft 3 nodes`"),
         };
         report(diagnostics, statement_diagnostic(statement, message, false));
     }
@@ -149,7 +153,7 @@ pub(super) fn fixed_membership(scenario: &Scenario, diagnostics: &mut Vec<Diagno
         };
         if !names.iter().any(moves) && scenario.cluster_names().next().is_some() {
             let message =
-                "Nodes neither come nor go here, and weigh the same: this changes nothing.";
+                "statement has no effect: cluster membership and weights are fixed";
             report(diagnostics, statement_diagnostic(statement, String::from(message), true));
         }
     }
@@ -171,7 +175,7 @@ pub(super) fn statement_diagnostic(
     Diagnostic { line: statement.line, start, end, message, suggestion: None, is_warning }
 }
 
-/// Warns if every member of a consensus group is told to leave.
+/// Warns if the scenario removes every member of a consensus group.
 pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     let is_join = |command: &Command| matches!(command, Command::Join(..) | Command::AddLearner(_));
     if scenario.statements.iter().any(|statement| is_join(&statement.command)) {
@@ -192,7 +196,7 @@ pub(super) fn last_voter_leaves(scenario: &Scenario, diagnostics: &mut Vec<Diagn
             {
                 diagnostics.push(statement_diagnostic(
                     statement,
-                    String::from("Nobody would be left to vote: the last member stays."),
+                    String::from("cannot remove the last voter; it will remain a member"),
                     true,
                 ));
                 break;
@@ -221,11 +225,13 @@ pub(super) fn misconfigurations(
         if let Some(line) = lines.iter().find(declares_cluster) {
             let mut reader = Reader::new(line, diagnostics);
             let whole = reader.statement_span();
-            reader.error_at(whole, format!("It should not be set up so: {reason}."), None);
+            reader.error_at(whole, format!("unsafe configuration: {reason}"), None);
         }
     }
 }
 
+/// Reports unknown names, and warns about statements that are scheduled too late or that need
+/// simulated machines in a scenario without any.
 pub(super) fn unknown_names(
     scenario: &Scenario,
     lines: &[shardlab_base::text::Line<'_>],
@@ -244,19 +250,20 @@ pub(super) fn unknown_names(
             let is_nemesis = |it: &&Statement| matches!(it.command, Command::Nemesis(_));
             let from_nemesis =
                 scenario.statements.iter().filter(is_nemesis).any(|it| it.line == statement.line);
-            let what = if from_nemesis { "what it would do and mend after that" } else { "this" };
-            let message = format!("The run ends at {end}: {what} will not happen.");
+            let skipped = if from_nemesis { "later faults and recoveries" } else { "this statement" };
+            let message = format!("the run ends at {end}, so {skipped} will not execute");
             report(diagnostics, statement_diagnostic(statement, message, true));
         }
         if statement.command.is_step()
             && scenario.end.is_some_and(|end| statement.when == When::At(end))
         {
             let message =
-                "The run ends at this very moment: no answer will come. A later end gives it time.";
+                "the run ends before this step can complete; set a later `end`";
             report(diagnostics, statement_diagnostic(statement, String::from(message), true));
         }
         if is_analysis && needs_machines(&statement.command) {
-            let message = "A placement analysis has no machines: only join, leave, weight, split, merge and move change anything.";
+            let message = "a placement analysis has no machines; only `join`, `leave`, `weight`, \
+             `split`, `merge` and `move` have an effect";
             report(diagnostics, statement_diagnostic(statement, String::from(message), true));
         }
         let mut names: Vec<&str> = referenced_names(&statement.command).collect();
@@ -267,15 +274,15 @@ pub(super) fn unknown_names(
             if known.contains(name) || diagnostics.len() >= MAX_DIAGNOSTICS {
                 continue;
             }
-            let near = (diagnostics.len() < 50 && known.len() < 3_000)
+            let near = (diagnostics.len() < MAX_SUGGESTIONS && known.len() < MAX_SUGGESTION_CANDIDATES)
                 .then(|| nearest(name, known.iter().map(String::as_str)))
                 .flatten();
             let (start, end) = span_of(lines, statement, name);
             let message = match near {
                 Some(near) => {
-                    format!("Nothing is called \"{name}\" here. Did you mean \"{near}\"?")
+                    format!("unknown name `{name}`; did you mean `{near}`?")
                 }
-                None => format!("Nothing is called \"{name}\" here."),
+                None => format!("unknown name `{name}`"),
             };
             let suggestion = near.map(String::from);
             let line = statement.line;
@@ -318,7 +325,7 @@ pub(super) fn single_node_arguments(
             continue;
         }
         let (start, end) = span_of(lines, statement, name);
-        let message = format!("\"{name}\" stands for {nodes} nodes; one node is needed here.");
+        let message = format!("expected one node, found `{name}`, a set of {nodes} nodes");
         let line = statement.line;
         let diagnostic =
             Diagnostic { line, start, end, message, suggestion: None, is_warning: false };
@@ -374,10 +381,10 @@ pub(super) fn expectations(
                 continue;
             };
             let near =
-                (diagnostics.len() < 50).then(|| nearest(name, named.iter().copied())).flatten();
-            let mut message = format!("Nothing is called \"{name}\" here.");
+                (diagnostics.len() < MAX_SUGGESTIONS).then(|| nearest(name, named.iter().copied())).flatten();
+            let mut message = format!("unknown name `{name}`");
             if let Some(near) = near {
-                message += &format!(" Did you mean \"{near}\"?");
+                message += &format!("; did you mean `{near}`?");
             }
             diagnostics.push(Diagnostic {
                 line,
@@ -413,15 +420,16 @@ fn inapplicable_invariant(
         // Unknown names are reported by the caller.
         Some(subject) if !known.contains(subject) => return,
         Some(subject) => {
-            format!("A law is about a whole cluster, and {subject} is none, so this cannot hold.")
+            format!("expected a cluster, found `{subject}`; invariants apply to whole clusters")
         }
         None => {
             let mut invariants = scenario.clusters.iter().flat_map(|it| it.kind.lab().invariants);
             let similar = invariants.find(|(keyword, _)| keyword.starts_with(invariant));
             let similar = similar
-                .map_or_else(String::new, |(keyword, _)| format!(" Here there is {keyword}."));
+                .map_or_else(String::new, |(keyword, _)| format!("; did you mean `{keyword}`?"));
             format!(
-                "The law {invariant} is one of another kind of cluster than what runs here, so this cannot hold.{similar}"
+                "invariant `{invariant}` does not apply to this kind of cluster, so the \
+                 expectation will fail{similar}"
             )
         }
     };
@@ -456,9 +464,11 @@ fn inapplicable_metric(
     if !is_lab_specific || targets().next().is_none() || targets().any(has_metric) {
         return;
     }
-    let owner_keyword = owner.map_or("another kind of cluster", crate::lab::LabInfo::keyword);
-    let message =
-        format!("The measure {keyword} is one of {owner_keyword}. Nothing that runs here has it.");
+    let required = owner.map_or_else(
+        || String::from("a cluster with clients"),
+        |lab| format!("a `{}` cluster", lab.keyword()),
+    );
+    let message = format!("metric `{keyword}` requires {required}");
     let line = lines.iter().rfind(|line| line.start <= start).map_or(1, |line| line.number);
     report(
         diagnostics,
@@ -596,21 +606,21 @@ pub(super) fn node_sets(
             |(known, kind): &(&str, &str)| *known == name.raw && (*kind != what || what == "group");
         let cluster = scenario.cluster_names().any(|cluster| cluster == name.raw);
         if cluster || nodes.contains(name.raw) || declared.iter().any(is_duplicate) {
-            let message = format!("Something is called \"{}\" already.", name.raw);
+            let message = format!("name `{}` is already defined", name.raw);
             report_error((name.start, name.end()), message);
         }
         declared.push((name.raw, what));
         // Node names are unknown if no cluster parsed.
         for member in members.iter().filter(|_| !nodes.is_empty() && nodes.len() < MAX_NAMES) {
             if member.raw != "," && !nodes.contains(member.raw) {
-                let message = format!("There is no node \"{}\" here.", member.raw);
+                let message = format!("unknown node `{}`", member.raw);
                 report_error((member.start, member.end()), message);
             }
         }
     }
 }
 
-/// True for what happens to machines, links and disks only.
+/// Whether the command needs simulated machines, which a placement analysis does not have.
 pub(super) fn needs_machines(command: &Command) -> bool {
     !matches!(
         command,

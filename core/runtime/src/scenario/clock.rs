@@ -28,7 +28,7 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
     };
     for cluster in scenario.clusters.iter().filter(|cluster| !expects_violation(cluster)) {
         let nodes = cluster.kind.capabilities().nodes(&cluster.common) as usize;
-        // Minimum and maximum drift of each node.
+        // Minimum and maximum drift of each node, in parts per million.
         let mut rates = alloc::vec![(0, 0); nodes];
         for statement in &scenario.statements {
             let Command::Drift(names, rate) = &statement.command else { continue };

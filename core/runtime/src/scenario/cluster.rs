@@ -6,22 +6,22 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::reader::{ParseResult, Reader};
 
-/// Reads `ring a: 4 nodes, 150 vnodes`, `place a: ring, 10 nodes, 150 vnodes` or `ids a: ulid, 3 nodes`.
+/// Parses a declaration such as `ring a: 4 nodes, 150 vnodes` or `ids a: ulid, 3 nodes`.
 pub(super) fn parse_cluster(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
-    let keyword = reader.word("a strategy")?;
+    let keyword = reader.word("a cluster kind")?;
     let named = reader.peek_second().is_some_and(|token| token.raw == ":");
     let name = if named { String::from(reader.word("a name")?) } else { String::new() };
     reader.accept(":");
     let Some(lab) = scenario.labs.declared_by(keyword) else {
-        return reader.fail(format!("There is no kind of cluster \"{keyword}\"."));
+        return reader.fail(format!("unknown cluster kind `{keyword}`"));
     };
     let (plural, limit) = (lab.info.plural, lab.info.max_clusters);
     let all = || scenario.clusters.iter();
     if all().filter(|other| other.kind.lab().plural == plural).count() == limit {
-        return reader.fail(format!("A scenario has at most {limit} {plural}."));
+        return reader.fail(format!("too many {plural} (at most {limit})"));
     }
     if scenario.cluster_names().any(|other| other == name) {
         let line = lab
@@ -33,10 +33,10 @@ pub(super) fn parse_cluster(
         let example = line.trim_start_matches(keyword).trim_start();
         return reader.fail(match name.is_empty() {
             true => format!(
-                "Two {plural} need names: {keyword} a: {}",
+                "multiple {plural} need names, such as `{keyword} a: {}`",
                 example.trim_start_matches("a: ")
             ),
-            false => format!("Something is called \"{name}\" already."),
+            false => format!("name `{name}` is already defined"),
         });
     }
     let (kind, common) = (lab.parse_cluster)(keyword, reader)?;

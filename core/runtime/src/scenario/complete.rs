@@ -1,5 +1,6 @@
 //! Syntax highlighting and completion.
 
+use super::aliases;
 use super::check::known_names;
 use super::keywords::{
     DISK_OPTIONS, KeywordDoc, NODE_OPTIONS, OPERATIONS, QUANTIFIERS, TRAFFIC_OPTIONS, events,
@@ -13,6 +14,8 @@ use shardlab_base::text::quantity::quantity;
 use shardlab_base::text::reader::range;
 use shardlab_base::text::token::{RAW_KEYWORDS, TokenKind, lines};
 
+const MAX_COMPLETIONS: usize = 40;
+
 /// A candidate that replaces the bytes `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Completion {
@@ -22,7 +25,7 @@ pub struct Completion {
     pub end: u32,
 }
 
-/// Byte ranges with their CSS classes, such as `word-verb`.
+/// Highlighted spans as (start byte, end byte, CSS class), in source order.
 #[must_use]
 pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     let mut highlights = Vec::new();
@@ -33,7 +36,8 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     let verbs = Vec::from_iter(statement_keywords(labs));
     for line in lines(text) {
         for (at, token) in line.tokens.iter().enumerate() {
-            let known = |words: &[KeywordDoc]| words.iter().any(|(word, _)| *word == token.raw);
+            let canonical = aliases::resolve(aliases::STATEMENTS, token.raw);
+            let known = |words: &[KeywordDoc]| words.iter().any(|(word, _)| *word == canonical);
             let kind = match token.kind {
                 TokenKind::Text => "word-text",
                 TokenKind::Punct => "word-mark",
@@ -60,6 +64,7 @@ pub fn highlight(labs: Registry, text: &str) -> Vec<(u32, u32, &'static str)> {
     highlights
 }
 
+/// The byte range of each `#` comment.
 fn comment_spans(text: &str) -> Vec<(u32, u32)> {
     let mut spans = Vec::new();
     let mut start = 0;
@@ -86,6 +91,7 @@ fn comment_spans(text: &str) -> Vec<(u32, u32)> {
     spans
 }
 
+/// Turns `moved(b)` into `moved`.
 fn strip_subject(word: &str) -> &str {
     word.split('(').next().unwrap_or(word)
 }
@@ -118,12 +124,12 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
     let at_command_start = match preceding.as_slice() {
         [] | ["at" | "after", _] => true,
         ["every", _, rest @ ..] => rest.len() % 2 == 0,
-        ["when", .., last] => events(labs).any(|(event, _)| event == *last) || *last == "again",
+        ["when", .., last] => events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, last)) || *last == "again",
         _ => false,
     };
     let names = |words: &mut Vec<(String, String)>| {
         for name in known_names(&scenario) {
-            words.push((name, String::from("a node, a client or a group of this scenario")));
+            words.push((name, String::from("a node, client or group in this scenario")));
         }
     };
     let lab = preceding.first().and_then(|word| labs.declared_by(word));
@@ -175,7 +181,7 @@ pub fn complete(labs: Registry, text: &str, cursor: u32) -> Vec<Completion> {
         _ => names(&mut words),
     }
     words.retain(|(word, _)| word.starts_with(typed) && word != typed);
-    words.truncate(40);
+    words.truncate(MAX_COMPLETIONS);
     words
         .into_iter()
         .map(|(word, description)| Completion {

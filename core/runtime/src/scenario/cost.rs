@@ -34,8 +34,8 @@ pub(super) fn check(
             let mut reader = Reader::new(line, diagnostics);
             let whole = reader.statement_span();
             let message = format!(
-                "To place and load these keys in all clusters takes about {} steps; a scenario has at most {}. \
-                 Nothing was loaded.",
+                "placing and loading these keys takes about {} steps, exceeding the budget of \
+                 {}; no keys were loaded",
                 Number::count(total).format(),
                 Number::count(MAX_PLACEMENT_COST).format()
             );
@@ -51,7 +51,8 @@ pub(super) fn check(
         let times = requested.min(MAX_REPEATS);
         if requested > MAX_REPEATS {
             let message =
-                format!("This would happen {requested} times; the first {MAX_REPEATS} are done.");
+                format!("statement repeats {requested} times; only the first {MAX_REPEATS} will \
+                 execute");
             report(diagnostics, statement, message, true);
         }
         let cost = unit_cost.saturating_mul(times);
@@ -62,11 +63,11 @@ pub(super) fn check(
         let shown = |steps: u64| Number::count(steps).format();
         let before = match total {
             0 => String::new(),
-            total => format!(", beside {} before it", shown(total)),
+            total => format!(", of which {} are already used", shown(total)),
         };
         let message = format!(
-            "This takes about {} steps of placing and moving keys, {} each time{before}; a scenario has at most \
-             {} in all. It is left out.",
+            "statement skipped: rebalancing takes about {} steps ({} per execution), exceeding \
+             the budget of {}{before}",
             shown(cost),
             shown(unit_cost),
             shown(MAX_PLACEMENT_COST)
@@ -88,10 +89,10 @@ fn report(
     is_warning: bool,
 ) {
     if diagnostics.len() < MAX_DIAGNOSTICS {
-        let ((startup_cost, end), line) = (statement.span, statement.line);
+        let ((start, end), line) = (statement.span, statement.line);
         diagnostics.push(Diagnostic {
             line,
-            start: startup_cost,
+            start,
             end,
             message,
             suggestion: None,
@@ -137,8 +138,8 @@ fn command_cost(scenario: &Scenario, command: &Command) -> u64 {
         | Command::Leave(names)
         | Command::Weight(names, _)
         | Command::Restart(names) => names.iter().map(alloc::string::String::as_str).collect(),
-        Command::Split(of, _) | Command::Merge(of, _) | Command::Move(of, ..) => {
-            alloc::vec![of.as_deref().unwrap_or("")]
+        Command::Split(cluster, _) | Command::Merge(cluster, _) | Command::Move(cluster, ..) => {
+            alloc::vec![cluster.as_deref().unwrap_or("")]
         }
         _ => return 0,
     };

@@ -1,9 +1,10 @@
 //! Parses expectations, such as `expect staleness(a) p99 < 200ms`.
 
+use super::aliases;
 use super::ast::{
     Assertion, Comparison, Expectation, Expected, MetricName, Scenario, TemporalQuantifier,
 };
-use super::keywords::{METRIC_ALIASES, invariants, is_duration, metric_suffixes, metrics};
+use super::keywords::{invariants, is_duration, metric_suffixes, metrics};
 use crate::lab::Registry;
 use alloc::format;
 use alloc::string::String;
@@ -29,10 +30,11 @@ pub(super) fn parse_expectation(
         quantifier = TemporalQuantifier::Eventually(None);
     }
     let Some(first) = reader.next_token() else {
-        return reader.fail(String::from("Expect what? Such as: expect lost = 0"));
+        return reader.expected_next("an invariant or a comparison, such as `lost = 0`");
     };
     let (word, subject) = split_name(first.raw);
-    let invariant = invariants(labs).any(|(invariant, _)| invariant == word);
+    let word = aliases::resolve(aliases::INVARIANTS, word);
+    let invariant = invariants(labs).any(|(keyword, _)| keyword == word);
     let compared = reader.peek().is_some_and(|token| token.raw != "within");
     let assertion = if invariant && !compared {
         Assertion::Invariant(String::from(word), subject)
@@ -40,7 +42,7 @@ pub(super) fn parse_expectation(
         let metric = parse_metric(labs, reader, first)?;
         let word = metric.keyword.as_str();
         let Some(operator) = reader.next_token() else {
-            return reader.fail(format!("How should {word} be? Such as: {word} = 0"));
+            return reader.expected_next(&format!("a comparison, such as `{word} = 0`"));
         };
         // Operators from other languages, such as `==`, lex as two tokens.
         let second_char = reader.peek().filter(|next| {
@@ -71,12 +73,12 @@ pub(super) fn parse_expectation(
                         && metric_suffixes(labs, word).next().is_some() =>
                     {
                         let words: Vec<_> = metric_suffixes(labs, word).collect();
-                        return reader.unknown("measure", Token { raw: other, ..operator }, &words);
+                        return reader.unknown("metric", Token { raw: other, ..operator }, &words);
                     }
-                    _ => return reader.fail(format!("{other} is not one of: = != < <= > >= in")),
+                    _ => return reader.fail(format!("expected one of `=`, `!=`, `<`, `<=`, `>`, `>=`, `in`, found `{other}`")),
                 };
                 let message =
-                    format!("Here this is written {suggestion}, such as: {word} {suggestion} 0");
+                    format!("unknown operator `{other}`; did you mean `{suggestion}`?");
                 let span = (operator.start, reader.span().1);
                 reader.error_at(span, message, Some(suggestion));
                 return Err(ErrorReported);
@@ -86,12 +88,12 @@ pub(super) fn parse_expectation(
         Assertion::Metric { metric, comparison, expected }
     };
     if reader.accept("within") {
-        let span = reader.duration("how soon")?;
+        let span = reader.duration("a time limit")?;
         match quantifier {
             TemporalQuantifier::Eventually(_) => {
                 quantifier = TemporalQuantifier::Eventually(Some(span));
             }
-            _ => return reader.fail(String::from("Only \"eventually\" can be within a time.")),
+            _ => return reader.fail(String::from("`within` requires `eventually`")),
         }
     }
     let tokens = &reader.line().tokens[start..];
@@ -113,14 +115,14 @@ fn parse_expected(
     comparison: Comparison,
 ) -> ParseResult<Expected> {
     if comparison == Comparison::Within {
-        let word = reader.word("a range, such as 18%..22%")?;
+        let word = reader.word("a range, such as `18%..22%`")?;
         return match range(word) {
             Some((low, high)) => {
                 check_unit(labs, reader, metric, low)?;
                 check_unit(labs, reader, metric, high)?;
                 Ok(Expected::Range(low.millionths, high.millionths))
             }
-            None => reader.fail(format!("{word} is not a range, such as 18%..22%.")),
+            None => reader.expected("a range, such as `18%..22%`"),
         };
     }
     let digits = reader.peek_text().starts_with(|c: char| c.is_ascii_digit() || c == '-');
@@ -131,7 +133,7 @@ fn parse_expected(
     }
     match reader.next_token() {
         Some(token) => Ok(Expected::Metric(parse_metric(labs, reader, token)?)),
-        None => reader.fail(String::from("Compared to what? Such as: lost = 0")),
+        None => reader.expected_next("a number or a metric"),
     }
 }
 
@@ -147,8 +149,8 @@ fn check_unit(
         return Ok(());
     }
     reader.fail(match expects_time {
-        true => format!("{metric} is a time, such as 200ms."),
-        false => format!("{metric} is not a time."),
+        true => format!("`{metric}` is a duration; add a time unit, as in `200ms`"),
+        false => format!("`{metric}` is not a duration; remove the time unit"),
     })
 }
 
@@ -164,7 +166,7 @@ fn parse_metric(
         let (word, named) = split_name(next.raw);
         let word = if word == "p99.9" { "p999" } else { word };
         let longer = format!("{words}-{word}");
-        if !is_metric(labs, &longer) && metric_suffixes(labs, &longer).next().is_none() {
+        if !is_metric(labs, &longer) && !is_metric_prefix(labs, &longer) {
             break;
         }
         reader.next_token();
@@ -172,22 +174,29 @@ fn parse_metric(
         subject = named.or(subject);
     }
     if is_metric(labs, &words) {
-        let aliases = METRIC_ALIASES.iter().find(|(alias, _)| *alias == words);
-        let word = aliases.map_or(words, |(_, word)| String::from(*word));
+        let word = String::from(aliases::resolve(aliases::METRICS, &words));
         return Ok(MetricName { keyword: word, subject });
     }
-    if invariants(labs).any(|(invariant, _)| invariant == words) {
+    if invariants(labs).any(|(invariant, _)| invariant == aliases::resolve(aliases::INVARIANTS, &words)) {
         return reader.fail(format!(
-            "{words} is a law, not a measure: it holds or does not. Such as: expect {words}"
+            "expected a metric, found invariant `{words}`; write `expect {words}` without a \
+             comparison"
         ));
     }
     let bare = Token { raw: word, ..token };
     let known: Vec<_> = metrics(labs).chain(invariants(labs)).collect();
-    reader.unknown("measure", bare, &known)
+    reader.unknown("metric", bare, &known)
 }
 
 fn is_metric(labs: Registry, word: &str) -> bool {
-    metrics(labs).chain(METRIC_ALIASES.iter().copied()).any(|(known, _)| known == word)
+    metrics(labs).chain(aliases::METRICS.iter().copied()).any(|(known, _)| known == word)
+}
+
+/// Whether further words can extend `prefix` to a metric name or alias.
+fn is_metric_prefix(labs: Registry, prefix: &str) -> bool {
+    metrics(labs)
+        .chain(aliases::METRICS.iter().copied())
+        .any(|(name, _)| name.strip_prefix(prefix).is_some_and(|rest| rest.starts_with('-')))
 }
 
 /// Splits `moved(b)` into keyword and subject.

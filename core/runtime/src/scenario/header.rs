@@ -41,17 +41,17 @@ pub(super) fn parse_header(
         }
         "seed" => {
             reader.next_token();
-            let word = reader.word("a number")?;
+            let word = reader.word("an integer seed")?;
             match word.parse::<u64>() {
                 Ok(seed) => scenario.seed = seed,
-                Err(_) => return reader.fail(format!("{word} is not a whole number.")),
+                Err(_) => return reader.expected("an integer seed"),
             }
         }
         "end" => {
             reader.next_token();
-            let end = reader.duration("when the run ends")?;
+            let end = reader.duration("an end time")?;
             if end > MAX_RUN_DURATION {
-                return reader.fail(String::from("A run is at most a day long."));
+                return reader.fail(String::from("run duration must be at most 24 hours"));
             }
             scenario.end = Some(Time(end.0));
         }
@@ -60,9 +60,9 @@ pub(super) fn parse_header(
             reader.next_token();
             let name = String::from(reader.word("a name")?);
             if !reader.accept(":") {
-                return reader.fail(String::from("A group is written so: group left: n1 n2"));
+                return reader.fail(String::from("expected `:` after the name, as in `group left: n1 n2`"));
             }
-            let members = reader.names("the nodes of the group")?;
+            let members = reader.names("node names")?;
             scenario.groups.push((name, members));
         }
         "bug" => {
@@ -75,7 +75,7 @@ pub(super) fn parse_header(
                 },
                 None => {
                     let keywords: Vec<&str> = bugs.iter().map(|(word, _)| *word).collect();
-                    return reader.fail(format!("Which one? There are: {}.", keywords.join(", ")));
+                    return reader.fail(format!("expected a planted bug, found end of line; available: {}", keywords.join(", ")));
                 }
             }
         }
@@ -91,17 +91,18 @@ pub(super) fn parse_header(
 
 /// `rack r1: n1 n2` or `region eu: n1 n2`
 fn parse_location(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
-    let is_region = reader.word("rack or region")? == "region";
+    let is_region = reader.word("`rack` or `region`")? == "region";
     let name = String::from(reader.word("a name")?);
     if !reader.accept(":") {
-        return reader.fail(String::from("Nodes stand somewhere so: rack r1: n1 n2"));
+        return reader.fail(String::from("expected `:` after the name, as in `rack r1: n1 n2`"));
     }
-    let nodes = reader.names("the nodes that stand there")?;
+    let nodes = reader.names("node names")?;
     scenario.locations.push(LocationSpec { is_region, name, nodes });
     Ok(())
 }
 
-/// `load 100000 keys "user:{n}", values 1kB`, `load these ann bob`, `load file "users.csv" column 2`
+/// Parses `load 100000 keys "user:{n}", values 1kB`, `load these ann bob` or
+/// `load file "users.csv" column 2`.
 fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
     reader.next_token();
     let named = reader.peek_second().is_some_and(|token| token.raw == ":");
@@ -123,16 +124,16 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
                 keys.push(String::from(reader.text("a key")?));
             }
             if keys.is_empty() {
-                return reader.fail(String::from("Which keys? Such as: load these ann bob carol"));
+                return reader.expected_next("a list of keys, such as `ann bob carol`");
             }
             spec.count = keys.len() as u32;
             spec.source = LoadSource::List(keys);
         }
         "file" => {
             reader.next_token();
-            let name = String::from(reader.text("the name of a file, such as \"users.csv\"")?);
+            let name = String::from(reader.text("a file name, such as `\"users.csv\"`")?);
             let column = if reader.accept("column") {
-                String::from(reader.text("the number or the name of a column")?)
+                String::from(reader.text("a column number or name")?)
             } else {
                 String::from("1")
             };
@@ -154,17 +155,17 @@ fn parse_load(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResu
             reader.accept("keys");
             let has_pattern = reader.peek().is_some_and(|token| token.raw != ",");
             if has_pattern {
-                let text = reader.text("the text of a key, such as \"user:{n}\"")?;
+                let text = reader.text("a key pattern, such as `\"user:{n}\"`")?;
                 spec.source = LoadSource::Pattern(String::from(text));
             }
         }
     }
     while reader.accept(",") {
-        match reader.word("values and their size")? {
+        match reader.word("`values`")? {
             "values" | "value" => {
-                spec.value_bytes = reader.bytes("the size of a value", MAX_VALUE_BYTES)? as u32;
+                spec.value_bytes = reader.bytes("a value size", MAX_VALUE_BYTES)? as u32;
             }
-            other => return reader.fail(format!("\"{other}\" should be: values 1kB.")),
+            _ => return reader.expected("`values`"),
         }
     }
     scenario.loads.push(spec);

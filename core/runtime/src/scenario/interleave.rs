@@ -3,7 +3,7 @@
 //! Each session keeps its program order. Captions and expectations are dropped, because they
 //! describe the original order.
 //!
-//! Invariant: never panics, and the same number yields the same scenario.
+//! Invariant: never panics, and the same rank or seed yields the same scenario.
 
 use super::ast::Command;
 use super::parse::parse;
@@ -12,9 +12,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::Rng;
 
+const SAMPLING_RNG_STREAM: u64 = 0x6f72_6465;
+
 #[derive(Clone, Debug)]
 pub struct Interleavings {
+    /// The source before the first step.
     prefix: String,
+    /// The remaining source, without the steps.
     suffix: String,
     /// The steps of each session, as lines.
     sessions: Vec<Vec<String>>,
@@ -79,11 +83,11 @@ impl Interleavings {
         self.total
     }
 
-    /// The source of one interleaving. `number` is its rank, or the seed if `is_sampled`.
+    /// The source of the interleaving with the given rank, or of a random one if `is_sampled`.
     #[must_use]
     pub fn text(&self, number: u64, is_sampled: bool) -> String {
         let mut remaining: Vec<usize> = self.sessions.iter().map(Vec::len).collect();
-        let mut rng = Rng::derive(number, 0x6f72_6465);
+        let mut rng = Rng::derive(number, SAMPLING_RNG_STREAM);
         let (mut combinations, mut rank) = (self.total, number);
         let mut text = self.prefix.clone();
         loop {

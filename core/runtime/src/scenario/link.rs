@@ -9,6 +9,9 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use miniz_oxide::inflate::core::{DecompressorOxide, decompress, inflate_flags};
 
+/// The highest level that `miniz_oxide` supports.
+const COMPRESSION_LEVEL: u8 = 10;
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LinkError {
     pub message: String,
@@ -18,7 +21,7 @@ pub struct LinkError {
 
 #[must_use]
 pub fn encode_link(text: &str) -> String {
-    let compressed = miniz_oxide::deflate::compress_to_vec_zlib(text.as_bytes(), 10);
+    let compressed = miniz_oxide::deflate::compress_to_vec_zlib(text.as_bytes(), COMPRESSION_LEVEL);
     let mut link = String::from("1.");
     URL_SAFE_NO_PAD.encode_string(compressed, &mut link);
     link
@@ -32,19 +35,20 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     let Some(body) = link.strip_prefix("1.") else {
         let newer = !version.is_empty() && version.bytes().all(|b| b.is_ascii_digit());
         return if newer && link.contains('.') {
-            fail("This link was made by a newer version of Shardlab than this one.", String::new())
+            fail("This link was created by a newer version of Shardlab.", String::new())
         } else {
             fail("This is not a Shardlab link.", String::new())
         };
     };
     if body.len() > MAX_SOURCE_BYTES * 2 {
-        return fail("This link is longer than any scenario.", String::new());
+        return fail("This link exceeds the maximum scenario size.", String::new());
     }
     // Recover everything before the first invalid character.
     let valid_len =
         body.bytes().take_while(|b| b.is_ascii_alphanumeric() || b"-_".contains(b)).count();
     let all_valid = valid_len == body.len();
     let mut usable = valid_len;
+    // A single trailing base64 character does not encode a whole byte.
     if usable % 4 == 1 {
         usable -= 1;
     }
@@ -70,7 +74,7 @@ pub fn decode_link(link: &str) -> Result<String, LinkError> {
     }
 }
 
-const DAMAGED: &str = "This link is damaged: some of it was lost or changed on the way.";
+const DAMAGED: &str = "This link is damaged: it was truncated or modified.";
 
 /// Decompresses as much as possible. The flag is true for a complete stream with a valid checksum
 /// and no trailing data.

@@ -1,6 +1,6 @@
 //! Seeded random fault injection, after Jepsen's nemesis.
 //!
-//! `nemesis crash cut, every 500ms..2s, until 20s` expands to ordinary statements such as `at
+//! `nemesis crash partition, every 500ms..2s, until 20s` expands to ordinary statements such as `at
 //! 1.204s crash n3`, so a fault schedule can be read, edited and shrunk. Outages are healed by the
 //! time the nemesis ends.
 
@@ -10,6 +10,7 @@ mod warnings;
 
 pub(super) use warnings::check_faults;
 
+use super::aliases;
 use super::ast::{Command, Scenario, Statement};
 use super::check::LEADER;
 use super::keywords::NEMESIS_FAULTS;
@@ -43,15 +44,15 @@ const MAX_FAULTS: usize = 2_000;
 /// Keyword for a random subset of fault kinds.
 const MIX: &str = "mix";
 
-/// Reads `nemesis crash cut, every 500ms..2s, lasting 200ms..3s, from 1s, until 20s`.
+/// Reads `nemesis crash partition, every 500ms..2s, lasting 200ms..3s, from 1s, until 20s`.
 pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command> {
     reader.next_token();
     let mut spec = NemesisSpec {
         faults: Vec::new(),
         interval: (Duration::millis(500), Duration::seconds(2)),
         duration: (Duration::millis(200), Duration::seconds(3)),
-        from: Time(1_000_000),
-        until: Time(20_000_000),
+        from: Time::ZERO + Duration::seconds(1),
+        until: Time::ZERO + Duration::seconds(20),
         targets_leader: false,
     };
     while let Some(token) = reader.peek() {
@@ -63,7 +64,7 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
                 reader.next_token();
                 spec.interval = parse_duration_range(reader)?;
                 if spec.interval.0 < Duration::millis(1) {
-                    return reader.fail(String::from("It acts no more often than every 1ms."));
+                    return reader.fail(String::from("fault interval must be at least 1ms"));
                 }
             }
             "lasting" => {
@@ -72,35 +73,36 @@ pub(super) fn parse_nemesis(reader: &mut Reader<'_, '_>) -> ParseResult<Command>
             }
             "from" => {
                 reader.next_token();
-                spec.from = Time(reader.duration("when it begins")?.0);
+                spec.from = Time(reader.duration("a start time")?.0);
             }
-            "aim" => {
+            // `aim` is a legacy alias.
+            "target" | "aim" => {
                 reader.next_token();
                 if !reader.accept(LEADER) {
-                    return reader.fail(String::from("It aims at the leader: aim leader"));
+                    return reader.fail(String::from("expected `leader` after `target`"));
                 }
                 spec.targets_leader = true;
             }
             "until" => {
                 reader.next_token();
-                spec.until = Time(reader.duration("when all is mended")?.0);
+                spec.until = Time(reader.duration("an end time")?.0);
             }
             raw => {
                 reader.next_token();
-                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == raw) {
+                match NEMESIS_FAULTS.iter().find(|(word, _)| *word == aliases::resolve(aliases::FAULTS, raw)) {
                     Some((word, _)) => spec.faults.push(word),
-                    None => return reader.unknown("calamity", token, NEMESIS_FAULTS),
+                    None => return reader.unknown("fault", token, NEMESIS_FAULTS),
                 }
             }
         }
     }
     if spec.faults.is_empty() {
-        let message = "What does it do? Such as: nemesis crash cut, every 500ms..2s, until 20s";
+        let message = "expected at least one fault, as in `nemesis crash partition, every 500ms..2s, until 20s`";
         return reader.fail(String::from(message));
     }
     if spec.from >= spec.until {
         let (from, until) = (Duration(spec.from.0), Duration(spec.until.0));
-        return reader.fail(format!("It begins at {from} and ends at {until}, which is no later."));
+        return reader.fail(format!("`until` ({until}) must be later than `from` ({from})"));
     }
     Ok(Command::Nemesis(spec))
 }
@@ -110,16 +112,16 @@ fn parse_duration_range(reader: &mut Reader<'_, '_>) -> ParseResult<(Duration, D
     if let Some((low, high)) = range(ahead) {
         reader.next_token();
         if low.unit != Unit::Time || high.unit != Unit::Time || low.millionths < 0 {
-            return reader.fail(format!("{ahead} are no times, such as 500ms..2s."));
+            return reader.expected("a duration range, such as `500ms..2s`");
         }
         if low.millionths > high.millionths {
-            let message = "A range begins with its shorter end, such as 500ms..2s.";
+            let message = "lower bound of the range exceeds its upper bound";
             return reader.fail(String::from(message));
         }
         let duration = |millionths: i64| Duration(u64::try_from(millionths).unwrap_or(0));
         return Ok((duration(low.millionths), duration(high.millionths)));
     }
-    let duration = reader.duration("a range such as 500ms..2s, or one time")?;
+    let duration = reader.duration("a duration range or a duration")?;
     Ok((duration, duration))
 }
 

@@ -53,7 +53,7 @@ fn check_target_exists(
         return;
     }
     let (start, end) = span_of(lines, statement, name);
-    let message = format!("There is no {what} \"{name}\" here.");
+    let message = format!("unknown {what} `{name}`");
     let line = statement.line;
     report(
         diagnostics,
@@ -69,7 +69,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
         all.filter(move |cluster| subject.as_deref().is_none_or(|subject| subject == cluster.name))
     };
     let has_clients = |cluster: &ClusterSpec| cluster.kind.lab().has_clients;
-    // Placement analyses are handled by `check::unknown_names`.
+    // Placement analyses are handled by `check::names_and_timing`.
     if super::check::needs_machines(command)
         && scenario.clusters.iter().any(|cluster| cluster.kind.lab().has_machines)
         && !scenario.clusters.iter().any(has_clients)
@@ -80,10 +80,10 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
     {
         let hint = scenario.clusters.iter().find_map(|it| it.kind.lab().traffic_hint);
         let hint = match (command, hint) {
-            (Command::Traffic(_), Some(text)) => format!(". {text}"),
+            (Command::Traffic(_), Some(text)) => format!("; {text}"),
             _ => String::new(),
         };
-        return Some(format!("Clients do nothing here: {}{hint}", no_store_hint(scenario)));
+        return Some(format!("client operations have no effect: {}{hint}", no_store_hint(scenario)));
     }
     if let Command::Get(client, ..)
     | Command::Put(client, ..)
@@ -99,23 +99,24 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
                 })
         };
         return scenario.clusters.iter().any(is_node).then(|| {
-            format!("{client} is a node and no client: this does nothing. A client has another name, such as c1.")
+            format!("statement has no effect: `{client}` is a node; use a client name such as `c1`")
         });
     }
     let (subject, is_supported, advice): (&Subject, fn(&ClusterSpec) -> bool, &str) = match command
     {
         Command::Split(subject, _) | Command::Merge(subject, _) => {
-            (subject, has_ranges, "Only ranges are split and merged: range 3 nodes, split at \"m\"")
+            (subject, has_ranges, "`split` and `merge` require range partitioning, such as \
+             `range 3 nodes, split at \"m\"`")
         }
         Command::Move(subject, ..) => (
             subject,
             has_table,
-            "Nothing is moved by hand where a rule places keys; a table is needed: slots 4 nodes",
+            "`move` requires a strategy with an assignment table, such as `slots 4 nodes`",
         ),
         Command::Explain(subject, _) => (
             subject,
             has_levels,
-            "Only partitions of partitions are explained: layered 4 nodes, user hash 4",
+            "`explain` requires composite partitioning, such as `layered 4 nodes, user hash 4`",
         ),
         Command::Lab(TargetedCommand { cluster: subject, names, command: lab_command, .. }) => {
             let named = |cluster: &ClusterSpec| match names.is_empty() {
@@ -130,7 +131,7 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             // A command that no cluster accepts is reported by `check::unsupported_commands`.
             let has_no_effect = all().next().is_some() && !all().any(named);
             return has_no_effect.then(|| {
-                String::from("None of those that are named understands this: it changes nothing.")
+                String::from("statement has no effect: none of its targets supports this command")
             });
         }
         Command::Weight(names, _) => {
@@ -146,17 +147,17 @@ fn no_effect_reason(scenario: &Scenario, command: &Command) -> Option<String> {
             return has_no_effect.then(|| match targets.find(|cluster| cluster.kind.lab().uses_placement) {
                 Some(cluster) => {
                     let word = cluster.common.strategy.keyword();
-                    format!("{word} gives every node as much, whatever it weighs: this changes nothing.")
+                    format!("statement has no effect: `{word}` placement ignores weights")
                 }
-                None if has_groups => String::from("A group keeps the weight with which it has joined: this changes nothing."),
-                None => String::from("Every node weighs the same here, as each holds all keys: this changes nothing."),
+                None if has_groups => String::from("statement has no effect: a replica group's weight is fixed when it joins"),
+                None => String::from("statement has no effect: every node stores all keys, regardless of weight"),
             });
         }
         _ => return None,
     };
     let mut targets = targets(subject).peekable();
     (targets.peek().is_some() && !targets.any(is_supported))
-        .then(|| format!("This changes nothing here. {advice}"))
+        .then(|| format!("statement has no effect: {advice}"))
 }
 
 /// Whether any name can refer to a node of `cluster`. Unqualified names match every cluster.
@@ -199,7 +200,7 @@ fn no_store_hint(scenario: &Scenario) -> String {
         .clusters
         .first()
         .map_or("", |cluster| cluster.kind.capabilities().keyword(&cluster.common));
-    format!("\"{word}\" is no store of keys. One is, for example: ring 3 nodes")
+    format!("`{word}` is not a key-value store; declare one, such as `ring 3 nodes`")
 }
 
 /// The tenant prefix shared by all key patterns, if a cluster uses directory placement.
@@ -221,10 +222,12 @@ fn check_loads(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Di
     let message = match only_tenant(scenario) {
         _ if scenario.loads.is_empty() => return,
         _ if scenario.stores().next().is_none() => {
-            format!("No keys are loaded here: {}", no_store_hint(scenario))
+            format!("`load` has no effect: {}", no_store_hint(scenario))
         }
         Some(tenant) => format!(
-            "To a directory, what stands before the first colon is the tenant: all these keys are of \"{tenant}\", and lie on one node. Keys such as \"t{{n}}:{tenant}\" have many."
+            "all keys belong to tenant `{tenant}` (the prefix before the first colon), so the \
+             directory places them on one node; use a pattern such as `t{{n}}:{tenant}` for \
+             multiple tenants"
         ),
         None => return,
     };
@@ -246,7 +249,7 @@ fn check_bugs(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut Vec<Dia
         if scenario.clusters.iter().any(|other| other.kind.defines_bug(bug)) {
             continue;
         }
-        let message = format!("Nothing that runs here can make the mistake {}.", token.raw);
+        let message = format!("planted bug `{}` does not apply to any cluster in this scenario", token.raw);
         let (start, end) = (token.start, token.end());
         let line = line.number;
         report(

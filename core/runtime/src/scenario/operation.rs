@@ -12,7 +12,7 @@ use shardlab_storage::{Key, Value};
 
 const MAX_BATCH_SIZE: usize = 16;
 
-/// `c1: cas x 1 2`, `c1: put x 1 and put y 2`, `c1: get x by lease`: what follows the client.
+/// Parses the text after the client name: `cas x 1 2`, `put x 1 and put y 2` or `get x by lease`.
 pub(super) fn parse_batch(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
@@ -24,18 +24,18 @@ pub(super) fn parse_batch(
             break;
         }
         if ops.len() == MAX_BATCH_SIZE {
-            return reader.fail(format!("One operation does at most {MAX_BATCH_SIZE} things."));
+            return reader.fail(format!("too many operations in a batch (at most {MAX_BATCH_SIZE})"));
         }
     }
     if ops.len() > 1 && ops.iter().any(|op| matches!(op.verb, OpKind::Scan(_))) {
-        return reader.fail("A scan is an operation of its own.".into());
+        return reader.fail("`scan` cannot be part of a batch".into());
     }
     let mode = if reader.accept("by") { Some(labs.parse_mode(reader)?) } else { None };
     Ok((ops, mode))
 }
 
 fn parse_op(reader: &mut Reader<'_, '_>) -> ParseResult<Op> {
-    let keyword = reader.word("get, put, delete, cas or append")?;
+    let keyword = reader.word("an operation, such as `get` or `put`")?;
     let key = Key::new(reader.text("a key")?);
     let value = |reader: &mut Reader<'_, '_>, what: &str| -> ParseResult<Value> {
         let text = reader.text(what)?;
@@ -45,7 +45,7 @@ fn parse_op(reader: &mut Reader<'_, '_>) -> ParseResult<Op> {
     match keyword {
         "get" => {}
         "scan" => {
-            op.verb = OpKind::Scan(reader.count("how many keys", 1, MAX_SCAN_ROWS.into())? as u16);
+            op.verb = OpKind::Scan(reader.count("a number of keys", 1, MAX_SCAN_ROWS.into())? as u16);
         }
         "delete" => op.verb = OpKind::Delete,
         "put" => {
@@ -54,16 +54,17 @@ fn parse_op(reader: &mut Reader<'_, '_>) -> ParseResult<Op> {
         }
         "append" => {
             op.verb = OpKind::Append;
-            op.value = Some(value(reader, "what to append")?);
+            op.value = Some(value(reader, "a value to append")?);
         }
         "cas" => {
             op.verb = OpKind::Cas;
-            op.expected = Some(value(reader, "what must stand there; null for nothing")?);
-            op.value = Some(value(reader, "what to write then")?);
+            op.expected = Some(value(reader, "a value to compare with, or `null`")?);
+            op.value = Some(value(reader, "a new value")?);
         }
         other => {
             return reader
-                .fail(format!("\"{other}\" is not one of: get, put, delete, cas, append, scan."));
+                .fail(format!("expected one of `get`, `put`, `delete`, `cas`, `append`, `scan`, \
+                 found `{other}`"));
         }
     }
     Ok(op)

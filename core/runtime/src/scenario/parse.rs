@@ -1,5 +1,6 @@
 //! The parser's entry point.
 
+use super::aliases;
 use super::ast::{Scenario, Statement, When};
 use super::check;
 use super::keywords::{OPERATIONS, events, statement_keywords};
@@ -34,7 +35,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
             start: 0,
             end: 0,
             message: format!(
-                "This text has {kilobytes} kB; a scenario has at most {limit} kB. Nothing of it was run."
+                "scenario is too large to run: {kilobytes} kB (at most {limit} kB)"
             ),
             suggestion: None,
             is_warning: false,
@@ -51,7 +52,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
             if statements > MAX_STATEMENTS {
                 let mut reader = Reader::new(line, &mut diagnostics);
                 let span = reader.statement_span();
-                let message = format!("A scenario has at most {MAX_STATEMENTS} statements.");
+                let message = format!("too many statements (at most {MAX_STATEMENTS})");
                 reader.error_at(span, message, None);
                 break;
             }
@@ -95,7 +96,7 @@ pub fn parse(labs: Registry, text: &str) -> (Scenario, Vec<Diagnostic>) {
     (scenario, diagnostics)
 }
 
-/// Length of the timing clause of a line that was not parsed.
+/// The number of tokens in the timing clause (such as `at 1s`) of a line that was not parsed.
 fn guess_timing_tokens(first: &str) -> usize {
     if matches!(first, "at" | "after") { 2 } else { 0 }
 }
@@ -109,7 +110,8 @@ fn parse_statement(
     if let Some(mark) = find_bidi_control(reader.line()) {
         let (span, code) = (reader.statement_span(), u32::from(mark));
         let message = format!(
-            "An invisible mark, U+{code:04X}, turns letters around, so that this reads otherwise than it runs. Take it out."
+            "bidirectional control character U+{code:04X} can make this line display differently \
+             from how it runs; remove it"
         );
         reader.error_at(span, message, None);
         return Err(ErrorReported);
@@ -119,13 +121,13 @@ fn parse_statement(
     *timing_tokens = reader.position();
     let timed = when != When::Start;
     if timed && reader.peek().is_none() {
-        return reader.fail(String::from("What should happen then? The statement ends here."));
+        return reader.expected_next("a command");
     }
     let subject = parse_subject(reader);
     let Some(first) = reader.peek() else { return Ok(()) };
     if first.kind != TokenKind::Word {
         reader.next_token();
-        return reader.fail(format!("A statement begins with a word, not with {}.", first.raw));
+        return reader.expected("a keyword");
     }
     if !timed && subject.is_none() && header::parse_header(reader, scenario)? {
         reader.finish();
@@ -149,9 +151,9 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
         }
         "every" => {
             reader.next_token();
-            let every = reader.duration("a time")?;
+            let every = reader.duration("an interval")?;
             if every < Duration::millis(1) {
-                return reader.fail(String::from("No more often than every 1ms."));
+                return reader.fail(String::from("interval must be at least 1ms"));
             }
             let mut from = Time(every.0);
             let mut until = None;
@@ -175,22 +177,22 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
                     Ok(When::On { node, event, repeats, delay: delay + span })
                 }
                 When::Every { .. } => reader.fail(String::from(
-                    "\"after\" counts from the statement above, and that one happens many times.",
+                    "`after` cannot follow a repeating statement",
                 )),
             }
         }
         "when" => {
             reader.next_token();
-            let known = |word: &str| events(labs).any(|(event, _)| event == word);
+            let known = |word: &str| events(labs).any(|(event, _)| event == aliases::resolve(aliases::TRIGGERS, word));
             let Some(first) = reader.next_token() else {
-                return reader.fail(String::from("When what? Name a node and an event."));
+                return reader.expected_next("an event, such as `n1 crashed`");
             };
             let (node, event) = if known(first.raw) {
                 (None, first)
             } else {
                 // If a command follows directly, the first word was meant as the event.
                 let is_verb =
-                    |word: &str| !known(word) && statement_keywords(labs).any(|it| it.0 == word);
+                    |word: &str| !known(word) && statement_keywords(labs).any(|it| it.0 == aliases::resolve(aliases::STATEMENTS, word));
                 match reader.next_token().filter(|second| !is_verb(second.raw)) {
                     Some(event) => (Some(String::from(first.raw)), event),
                     None => return reader.unknown("event", first, &Vec::from_iter(events(labs))),
@@ -201,7 +203,7 @@ fn parse_when(labs: Registry, reader: &mut Reader<'_, '_>, last: &When) -> Parse
             }
             let repeats = reader.accept("again");
             let delay = Duration::ZERO;
-            Ok(When::On { node, event: String::from(event.raw), repeats, delay })
+            Ok(When::On { node, event: String::from(aliases::resolve(aliases::TRIGGERS, event.raw)), repeats, delay })
         }
         _ => Ok(When::Start),
     }
@@ -218,7 +220,7 @@ fn parse_subject(reader: &mut Reader<'_, '_>) -> Option<String> {
     Some(String::from(first.raw))
 }
 
-/// Refuses a word that cannot begin a statement.
+/// Reports a token that cannot begin a statement.
 pub(super) fn unknown_keyword<T>(
     labs: Registry,
     reader: &mut Reader<'_, '_>,
@@ -227,7 +229,7 @@ pub(super) fn unknown_keyword<T>(
     if let word @ ("at" | "after" | "every" | "when") = reader.peek_text() {
         reader.next_token();
         let message =
-            format!("\"{word}\" says when something happens, and begins a line of its own.");
+            format!("timing clause `{word}` must begin the line");
         return reader.fail(message);
     }
     match reader.next_token() {
@@ -240,7 +242,7 @@ pub(super) fn unknown_keyword<T>(
         {
             reader.unknown("operation", token, OPERATIONS)
         }
-        Some(token) => reader.unknown("word", token, &Vec::from_iter(statement_keywords(labs))),
+        Some(token) => reader.unknown("keyword", token, &Vec::from_iter(statement_keywords(labs))),
         None => Err(ErrorReported),
     }
 }

@@ -1,5 +1,6 @@
 //! Parses commands: faults, topology changes, client operations and captions.
 
+use super::aliases;
 use super::ast::{Command, DiskChange, TargetedCommand, TrafficSpec};
 use super::header::MAX_VALUE_BYTES;
 use super::keywords::{DISK_OPTIONS, NODE_OPTIONS, OPERATIONS};
@@ -27,6 +28,13 @@ use shardlab_storage::Value;
 const MAX_CLIENTS: u64 = 1_000;
 const MAX_OPS_PER_SECOND: u64 = 1_000_000;
 const MAX_CAPTION_BYTES: usize = 1_000;
+const MAX_CLIENT_NAME_BYTES: usize = 24;
+/// A weight of 1, in hundredths.
+const DEFAULT_WEIGHT: u32 = 100;
+/// Quantities are parsed in millionths; weights and slowdowns are stored in hundredths.
+const MILLIONTHS_PER_HUNDREDTH: u64 = 10_000;
+/// YCSB's default Zipf exponent of 0.99, in thousandths.
+const YCSB_ZIPF_EXPONENT: u32 = 990;
 
 const HEADER_KEYWORDS: [&str; 16] = [
     "title", "summary", "tags", "seed", "end", "vary", "load", "bug", "expect", "group", "rack",
@@ -48,8 +56,8 @@ pub(super) fn parse(
         Some(cluster) => names.into_iter().map(|name| format!("{cluster}.{name}")).collect(),
         None => names,
     };
-    let verb = reader.peek_text();
-    let nodes = "the names of nodes, such as n1 n2";
+    let verb = aliases::resolve(aliases::STATEMENTS, reader.peek_text());
+    let nodes = "node names, such as `n1 n2`";
     if let Some((word, names, command)) = labs.parse_command(reader)? {
         if command.session().is_some() {
             return session_step(reader, subject, (word, command));
@@ -83,7 +91,7 @@ pub(super) fn parse(
             let weight = if reader.accept(",") || reader.peek_text() == "weight" {
                 parse_weight(reader)?
             } else {
-                100
+                DEFAULT_WEIGHT
             };
             Ok(Command::Join(names, weight))
         }
@@ -99,7 +107,7 @@ pub(super) fn parse(
         "split" | "merge" => {
             reader.next_token();
             reader.accept("at");
-            let key = String::from(reader.text("a key, such as \"m\"")?);
+            let key = String::from(reader.text("a key, such as `\"m\"`")?);
             let cluster = subject.map(String::from);
             Ok(if verb == "split" {
                 Command::Split(cluster, key)
@@ -111,9 +119,9 @@ pub(super) fn parse(
             reader.next_token();
             let key = String::from(reader.text("a key, a value or a tenant")?);
             if !reader.accept("to") {
-                return reader.fail(String::from("Where to? Such as: move acme to n3"));
+                return reader.fail(String::from("expected `to` and a destination, as in `move acme to n3`"));
             }
-            let node = String::from(reader.word("the name of a node")?);
+            let node = String::from(reader.word("a node name")?);
             Ok(Command::Move(subject.map(String::from), key, node))
         }
         "explain" => {
@@ -143,7 +151,7 @@ pub(super) fn parse(
             Ok(Command::Link { from: Vec::new(), to: Vec::new(), bidirectional: false, change })
         }
         "link" | "slow" | "lose" | "duplicate" | "reorder" => parse_link(reader, verb, &prefix),
-        "cut" => {
+        "partition" => {
             reader.next_token();
             let left = prefix(reader.names(nodes)?);
             let one_way = reader.accept("->");
@@ -158,7 +166,7 @@ pub(super) fn parse(
             };
             let (left, right) = (all_others(left), all_others(right));
             if left.is_empty() && right.is_empty() {
-                return reader.fail(String::from("Others than whom? Such as: cut n1 -> others"));
+                return reader.fail(String::from("one side of a partition must name nodes, as in `partition n1 -> others`"));
             }
             Ok(Command::Partition { left, right, one_way })
         }
@@ -173,19 +181,20 @@ pub(super) fn parse(
         }
         "nemesis" if timed => {
             reader.next_token();
-            let message = "A nemesis has its own times: nemesis crash, from 1s, until 20s";
+            let message = "`nemesis` cannot follow a timing clause; write `nemesis crash, from \
+             1s, until 20s`";
             reader.fail(String::from(message))
         }
         "nemesis" => super::nemesis::parse_nemesis(reader),
-        "quiet" => {
+        "stop-traffic" => {
             reader.next_token();
-            Ok(Command::StopTraffic(String::from(reader.word("the name of a traffic")?)))
+            Ok(Command::StopTraffic(String::from(reader.word("a traffic name")?)))
         }
-        "say" => {
+        "caption" => {
             reader.next_token();
-            let text = reader.text("what to say, in quotation marks")?;
+            let text = reader.text("a quoted caption")?;
             if text.len() > MAX_CAPTION_BYTES {
-                return reader.fail(format!("A caption has at most {MAX_CAPTION_BYTES} letters."));
+                return reader.fail(format!("caption is too long (at most {MAX_CAPTION_BYTES} bytes)"));
             }
             Ok(Command::Say(String::from(text)))
         }
@@ -195,15 +204,15 @@ pub(super) fn parse(
         }
         "stop" => {
             reader.next_token();
-            reader.fail(String::from("Stop when? Such as: when n5 joined  stop"))
+            reader.fail(String::from("`stop` requires a time or an event, as in `when n5 joined stop`"))
         }
         "get" | "put" | "delete" | "cas" | "append" | "scan" => {
             reader.next_token();
-            reader.fail(format!("Who does it? Such as: c1: {verb} x"))
+            reader.fail(format!("`{verb}` requires a client, as in `c1: {verb} x`"))
         }
         word if HEADER_KEYWORDS.contains(&word) || labs.declares_cluster(word) => {
             reader.next_token();
-            reader.fail(format!("\"{verb}\" says how the run is set up; it cannot come later."))
+            reader.fail(format!("`{verb}` is a declaration and must begin the line"))
         }
         _ => unknown_keyword(labs, reader, subject.is_some()),
     }
@@ -216,13 +225,13 @@ fn session_step(
     (word, mut command): (&'static str, LabCommand),
 ) -> ParseResult<Command> {
     let Some(subject) = subject else {
-        return reader.fail(format!("Who does it? Such as: t1: {word}"));
+        return reader.fail(format!("`{word}` requires a session, as in `t1: {word}`"));
     };
     let (cluster, subject) = subject
         .split_once('.')
         .map_or((None, subject), |(cluster, subject)| (Some(cluster), subject));
-    if subject.is_empty() || subject.len() > 24 {
-        return reader.fail(String::from("The name of somebody has 1 to 24 letters."));
+    if subject.is_empty() || subject.len() > MAX_CLIENT_NAME_BYTES {
+        return reader.fail(format!("session name must be 1 to {MAX_CLIENT_NAME_BYTES} bytes long"));
     }
     command.set_session(subject);
     let cluster = cluster.map(String::from);
@@ -252,9 +261,9 @@ fn parse_operation(
 
 fn parse_weight(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     reader.accept("weight");
-    let weight = parse_unitless(reader, "a weight, such as 2 or 0.5")? / 10_000;
+    let weight = parse_unitless(reader, "a weight, such as `2` or `0.5`")? / MILLIONTHS_PER_HUNDREDTH;
     if !(1..=100_000).contains(&weight) {
-        return reader.fail(String::from("A weight is 0.01 to 1000."));
+        return reader.expected("a weight from 0.01 to 1000");
     }
     Ok(weight as u32)
 }
@@ -267,14 +276,14 @@ fn parse_clock(
     reader.next_token();
     if let ("clock", kind @ ("drift" | "skew")) = (verb, reader.peek_text()) {
         reader.next_token();
-        return reader.fail(format!("Whose clock? Name the nodes first: clock n1 {kind} …"));
+        return reader.fail(format!("expected node names, found `{kind}`; write `clock n1 {kind} …`"));
     }
-    let names = prefix(reader.names("the names of nodes")?);
+    let names = prefix(reader.names("node names")?);
     let kind = if verb == "clock" { reader.option(&["drift", "skew"])? } else { verb };
     if kind == "drift" && reader.accept("none") {
         return Ok(Command::Drift(names, 0));
     }
-    let quantity = reader.quantity("a span or a rate, such as -50ms or 200ppm")?;
+    let quantity = reader.quantity("a clock offset or drift rate, such as `-50ms` or `200ppm`")?;
     match (kind, quantity.unit) {
         ("skew", Unit::Time) => Ok(Command::Skew(names, quantity.millionths)),
         ("drift", Unit::Share)
@@ -282,9 +291,9 @@ fn parse_clock(
         {
             Ok(Command::Drift(names, quantity.millionths as i32))
         }
-        ("skew", _) => reader.fail(String::from("A skew is a time, such as skew n2 50ms.")),
+        ("skew", _) => reader.expected("a clock offset, such as `50ms`"),
         ("drift", _) => {
-            reader.fail(String::from("A drift is a rate of at most 50%, such as drift n2 200ppm."))
+            reader.expected("a drift rate of at most 50%, such as `200ppm`")
         }
         _ => reader.fail_not_one_of(kind, &["drift", "skew"]),
     }
@@ -293,32 +302,32 @@ fn parse_clock(
 fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChange)> {
     let (mut change, mut seen) = (DiskChange::default(), Vec::new());
     let options: Vec<&str> = DISK_OPTIONS.iter().map(|(word, _)| *word).collect();
-    let named = !options.contains(&reader.peek_text());
-    let names = if named { reader.names("the names of nodes")? } else { Vec::new() };
+    let named = !options.contains(&peek_option(reader));
+    let names = if named { reader.names("node names")? } else { Vec::new() };
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
-            "write" => change.write = Some(parse_delay(reader, "how long a write takes")?),
-            "sync" => change.sync = Some(parse_delay(reader, "how long a sync takes")?),
+            "write" => change.write = Some(parse_delay(reader, "a write latency")?),
+            "sync" => change.sync = Some(parse_delay(reader, "an fsync latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
             "depth" => {
-                let depth = reader.count("how many syncs run at once", 1, DEPTH_MAX.into())?;
+                let depth = reader.count("a queue depth", 1, DEPTH_MAX.into())?;
                 change.depth = Some(depth as u32);
             }
-            "grouped" => change.group_commit = Some(true),
+            "group-commit" => change.group_commit = Some(true),
             "single" => change.group_commit = Some(false),
             "lie" if reader.accept("none") => change.durability_lag = Some(None),
             "lie" => {
                 change.durability_lag =
-                    Some(Some(reader.duration("how late it makes things safe")?));
+                    Some(Some(reader.duration("a durability delay")?));
             }
             "honest" => change.durability_lag = Some(None),
             "size" if reader.accept("none") => change.size = Some(None),
             "size" => {
-                change.size = Some(Some(reader.bytes("how much fits on it", u64::MAX >> 1)?));
+                change.size = Some(Some(reader.bytes("a disk capacity", u64::MAX >> 1)?));
             }
             "full" => change.size = Some(Some(0)),
-            "fails" => change.failure_rate = Some(parse_share(reader, "a share of writes")?),
+            "fails" => change.failure_rate = Some(parse_share(reader, "a percentage of writes")?),
             other => return reader.fail_not_one_of(other, &options),
         }
         if !reader.accept(",") {
@@ -327,39 +336,49 @@ fn parse_disk(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, DiskChan
     }
 }
 
+/// The next token, with `disk` and `node` option aliases resolved.
+fn peek_option<'t>(reader: &Reader<'_, 't>) -> &'t str {
+    aliases::resolve(aliases::HARDWARE_OPTIONS, reader.peek_text())
+}
+
 /// Parses an option, rejecting it if the statement already set the same property.
 fn parse_unique_option<'t>(
     reader: &mut Reader<'_, 't>,
-    suffix: &[&str],
+    options: &[&str],
     seen: &mut Vec<&'t str>,
 ) -> ParseResult<&'t str> {
-    let word = reader.option(suffix)?;
+    let word = match peek_option(reader) {
+        option if options.contains(&option) => {
+            reader.next_token();
+            option
+        }
+        _ => reader.option(options)?,
+    };
     let property = match word {
-        "single" => "grouped",
+        "single" => "group-commit",
         "honest" => "lie",
         "full" => "size",
         other => other,
     };
     if seen.contains(&property) {
-        let suffix = "is about was said in this statement already: say it once.";
-        return reader.fail(format!("What \"{word}\" {suffix}"));
+        return reader.fail(format!("option `{word}` repeats or conflicts with an earlier option"));
     }
     seen.push(property);
     Ok(word)
 }
 
-/// `node n1 message 50us, entry 5us`, `node card 10MB/s`, `node n1 slow 10x`, `node card none`
+/// `node n1 message 50us, entry 5us`, `node nic 10MB/s`, `node n1 slow 10x`, `node nic none`
 fn parse_node_costs(reader: &mut Reader<'_, '_>) -> ParseResult<(Vec<String>, NodeCostChange)> {
     let (mut change, mut seen) = (NodeCostChange::default(), Vec::new());
     let options: Vec<&str> = NODE_OPTIONS.iter().map(|(word, _)| *word).collect();
-    let named = !options.contains(&reader.peek_text());
-    let names = if named { reader.names("the names of nodes")? } else { Vec::new() };
+    let named = !options.contains(&peek_option(reader));
+    let names = if named { reader.names("node names")? } else { Vec::new() };
     reader.accept(",");
     loop {
         match parse_unique_option(reader, &options, &mut seen)? {
-            "message" => change.message = Some(parse_cost(reader, "how long a message takes")?),
-            "entry" => change.entry = Some(parse_cost(reader, "how long an entry takes")?),
-            "card" => change.nic_rate = Some(parse_bandwidth(reader, "what leaves in a second")?),
+            "message" => change.message = Some(parse_cost(reader, "a processing time per message")?),
+            "entry" => change.entry = Some(parse_cost(reader, "a processing time per entry")?),
+            "nic" => change.nic_rate = Some(parse_bandwidth(reader, "a NIC bandwidth")?),
             "slow" => change.slowdown = Some(parse_factor(reader)?),
             other => return reader.fail_not_one_of(other, &options),
         }
@@ -385,7 +404,7 @@ fn parse_share(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<u32> {
     if reader.accept("none") { Ok(0) } else { reader.fraction(what) }
 }
 
-/// Bytes a second, or `none` for no limit, which is 0.
+/// Parses a rate in bytes per second. `none` yields 0, which means unlimited.
 fn parse_bandwidth(reader: &mut Reader<'_, '_>, what: &str) -> ParseResult<u64> {
     if reader.accept("none") { Ok(0) } else { reader.byte_rate(what) }
 }
@@ -397,9 +416,9 @@ fn parse_link_change(reader: &mut Reader<'_, '_>) -> ParseResult<LinkChange> {
         match parse_unique_option(reader, &options, &mut seen)? {
             "latency" => change.latency = Some(parse_delay(reader, "a latency")?),
             "bandwidth" => change.bandwidth = Some(parse_bandwidth(reader, "a bandwidth")?),
-            "loss" => change.loss = Some(parse_share(reader, "a share of messages")?),
-            "duplicate" => change.duplicate = Some(parse_share(reader, "a share of messages")?),
-            "reorder" => change.reorder = Some(parse_share(reader, "a share of messages")?),
+            "loss" => change.loss = Some(parse_share(reader, "a percentage of messages")?),
+            "duplicate" => change.duplicate = Some(parse_share(reader, "a percentage of messages")?),
+            "reorder" => change.reorder = Some(parse_share(reader, "a percentage of messages")?),
             "slow" => change.slowdown = Some(parse_factor(reader)?),
             other => return reader.fail_not_one_of(other, &options),
         }
@@ -414,11 +433,11 @@ fn parse_factor(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     if reader.accept("none") {
         return Ok(100);
     }
-    let word = reader.word("how many times as long, such as 5x")?;
+    let word = reader.word("a slowdown factor, such as `5x`")?;
     let number = shardlab_base::text::quantity(word.strip_suffix('x').unwrap_or(word));
-    match number.map(|quantity| (quantity.unit, quantity.millionths / 10_000)) {
+    match number.map(|quantity| (quantity.unit, quantity.millionths / MILLIONTHS_PER_HUNDREDTH as i64)) {
         Some((Unit::Plain, hundredths @ 1..=1_000_000)) => Ok(hundredths as u32),
-        _ => reader.fail(format!("{word} is not a factor, such as 5x.")),
+        _ => reader.expected("a slowdown factor, such as `5x`"),
     }
 }
 
@@ -436,11 +455,11 @@ fn parse_link(
             && reader.peek_text().starts_with(|c: char| c.is_ascii_digit());
     let (mut from, mut to, mut bidirectional) = (Vec::new(), Vec::new(), false);
     if !all_links {
-        from = prefix(reader.names("the names of nodes")?);
+        from = prefix(reader.names("node names")?);
         if reader.accept("->") {
-            to = prefix(reader.names("the names of nodes")?);
+            to = prefix(reader.names("node names")?);
         } else if reader.accept("|") {
-            to = prefix(reader.names("the names of nodes")?);
+            to = prefix(reader.names("node names")?);
             bidirectional = true;
         } else {
             bidirectional = true;
@@ -454,7 +473,7 @@ fn parse_link(
             return Ok(Command::Intercept { from, to, number, action: MessageFault::Duplicate });
         }
     }
-    let messages = "a share of messages";
+    let messages = "a percentage of messages";
     let change = match verb {
         "slow" => LinkChange { slowdown: Some(parse_factor(reader)?), ..LinkChange::default() },
         "lose" => {
@@ -482,7 +501,7 @@ fn has_share(reader: &Reader<'_, '_>) -> bool {
 fn parse_message_number(reader: &mut Reader<'_, '_>) -> ParseResult<u32> {
     let numbered = reader.peek().is_some_and(|token| super::header::is_number(token.raw));
     if numbered {
-        reader.count("which flight on the link", 1, 100_000).map(|n| n as u32)
+        reader.count("a message position on the link", 1, 100_000).map(|n| n as u32)
     } else {
         Ok(1)
     }
@@ -495,20 +514,20 @@ fn parse_message_fault(
 ) -> ParseResult<Command> {
     reader.next_token();
     let name = |reader: &mut Reader<'_, '_>| -> ParseResult<String> {
-        let name = String::from(reader.word("the name of a node")?);
+        let name = String::from(reader.word("a node name")?);
         Ok(prefix(alloc::vec![name]).remove(0))
     };
     let from = name(reader)?;
     if !reader.accept("->") {
-        return reader.fail(format!("A flight is named by its link: {verb} n1 -> n2"));
+        return reader.fail(format!("expected `->` after the sender, as in `{verb} n1 -> n2`"));
     }
     let to = name(reader)?;
     let number = parse_message_number(reader)?;
     if verb == "edit" {
-        let mutation = match reader.word("term or value")? {
+        let mutation = match reader.word("`term` or `value`")? {
             "term" => MessageMutation::Term(reader.count("a term", 0, u64::from(u32::MAX))? as u32),
             "value" => MessageMutation::Value(reader.text("a value")?.into()),
-            other => return reader.fail(format!("\"{other}\" is not one of: term, value.")),
+            _ => return reader.expected("`term` or `value`"),
         };
         return Ok(Command::Mutate { from, to, number, mutation });
     }
@@ -516,12 +535,13 @@ fn parse_message_fault(
         MessageFault::Drop
     } else {
         reader.accept("by");
-        MessageFault::Delay(reader.duration("by how much")?)
+        MessageFault::Delay(reader.duration("a delay")?)
     };
     Ok(Command::Intercept { from, to, number, action })
 }
 
 fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
+    // Defaults, in millionths: 100 operations per second, 80 % gets and 20 % puts.
     let mut spec = TrafficSpec {
         name: String::from("c"),
         cluster: None,
@@ -541,8 +561,8 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
     if reader.peek_second().is_some_and(|token| token.raw == ":") {
         spec.name = String::from(reader.word("a name")?);
         reader.accept(":");
-        if spec.name.len() > 24 {
-            return reader.fail(String::from("This name is too long for a client."));
+        if spec.name.len() > MAX_CLIENT_NAME_BYTES {
+            return reader.fail(format!("traffic name is too long (at most {MAX_CLIENT_NAME_BYTES} bytes)"));
         }
     }
     while let Some(token) = reader.peek() {
@@ -554,13 +574,13 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
             "values" | "value" => {
                 reader.next_token();
                 spec.value_bytes =
-                    Some(reader.bytes("the size of a value", MAX_VALUE_BYTES)? as u32);
+                    Some(reader.bytes("a value size", MAX_VALUE_BYTES)? as u32);
             }
             "closed" => {
                 reader.next_token();
                 let think = reader.accept("think");
                 let after = if think {
-                    reader.duration("how long a client thinks")?
+                    reader.duration("a think time")?
                 } else {
                     Duration::ZERO
                 };
@@ -572,13 +592,13 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
             }
             "on" => {
                 reader.next_token();
-                spec.cluster = Some(String::from(reader.word("the name of a cluster")?));
+                spec.cluster = Some(String::from(reader.word("a cluster name")?));
             }
             _ if token.kind == TokenKind::Word && token.raw.ends_with("/s") => {
-                spec.rate = reader.amount("how many a second, such as 200/s", Unit::Rate)?;
+                spec.rate = reader.amount("a rate, such as `200/s`", Unit::Rate)?;
                 if spec.rate > MAX_OPS_PER_SECOND * 1_000_000 || spec.rate == 0 {
                     return reader.fail(format!(
-                        "A rate is more than 0/s and at most {MAX_OPS_PER_SECOND}/s."
+                        "rate must be greater than 0/s and at most {MAX_OPS_PER_SECOND}/s"
                     ));
                 }
             }
@@ -586,10 +606,7 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
             _ => {
                 let count = reader.count("a number of clients", 1, MAX_CLIENTS)?;
                 if !reader.accept("clients") && !reader.accept("client") {
-                    reader.next_token();
-                    let message =
-                        "What of? Such as: 200/s, 80% get 20% put, keys zipf 1.1, 20 clients";
-                    return reader.fail(String::from(message));
+                    return reader.expected_next("`clients` after the count");
                 }
                 spec.clients = count as u32;
             }
@@ -603,7 +620,7 @@ fn parse_traffic(reader: &mut Reader<'_, '_>) -> ParseResult<TrafficSpec> {
 
 /// `ycsb a`: the operation mix and key distribution of a YCSB core workload.
 fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
-    let word = reader.word("a, b, c, d, e or f")?;
+    let word = reader.word("a YCSB workload from `a` to `f`")?;
     (spec.gets, spec.puts, spec.writes) = match word.to_ascii_lowercase().as_str() {
         "a" => (500_000, 500_000, WritePattern::Blind),
         "b" | "d" => (950_000, 50_000, WritePattern::Blind),
@@ -614,9 +631,9 @@ fn parse_ycsb(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResul
     };
     (spec.appends, spec.swaps, spec.scans) = (0, 0, 1_000_000 - spec.gets - spec.puts);
     spec.distribution = if word.eq_ignore_ascii_case("d") {
-        KeyDistribution::Latest(990)
+        KeyDistribution::Latest(YCSB_ZIPF_EXPONENT)
     } else {
-        KeyDistribution::Zipf(990)
+        KeyDistribution::Zipf(YCSB_ZIPF_EXPONENT)
     };
     Ok(())
 }
@@ -626,8 +643,8 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
     let (mut gets, mut puts, mut deletes) = (0, 0, 0);
     let (mut appends, mut swaps, mut scans) = (0, 0, 0);
     while reader.peek_text().ends_with('%') {
-        let share = reader.fraction("a share of operations")?;
-        match reader.word("get, put or delete")? {
+        let share = reader.fraction("a percentage of operations")?;
+        match reader.word("an operation, such as `get` or `put`")? {
             "get" | "gets" | "read" | "reads" => gets += share,
             "put" | "puts" | "write" | "writes" => puts += share,
             "delete" | "deletes" => deletes += share,
@@ -641,7 +658,7 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
         }
     }
     if gets + puts + deletes + appends + swaps + scans != 1_000_000 {
-        return reader.fail(String::from("These shares should make 100% together."));
+        return reader.fail(String::from("operation percentages must sum to 100%"));
     }
     (spec.gets, spec.puts, spec.appends, spec.swaps) = (gets, puts, appends, swaps);
     spec.scans = scans;
@@ -650,18 +667,18 @@ fn parse_mix(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult
 
 /// `keys zipf 1.1 of 1000`
 fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> ParseResult<()> {
-    spec.distribution = match reader.word("uniform, zipf, latest, sequential or hot")? {
+    spec.distribution = match reader.word("`uniform`, `zipf`, `latest`, `sequential` or `hot`")? {
         "uniform" => KeyDistribution::Uniform,
         "sequential" => KeyDistribution::Sequential,
         word @ ("zipf" | "latest") => {
             let given = super::header::is_number(reader.peek_text());
             let exponent = if given {
-                parse_unitless(reader, "an exponent, such as 1.1")? / 1_000
+                parse_unitless(reader, "an exponent, such as `1.1`")? / 1_000
             } else {
                 1_000
             };
             if exponent > 5_000 {
-                return reader.fail(String::from("An exponent is at most 5."));
+                return reader.expected("an exponent of at most 5");
             }
             match word {
                 "zipf" => KeyDistribution::Zipf(exponent as u32),
@@ -669,9 +686,9 @@ fn parse_distribution(reader: &mut Reader<'_, '_>, spec: &mut TrafficSpec) -> Pa
             }
         }
         "hot" => {
-            let keys = reader.fraction("which share of the keys is hot")?;
+            let keys = reader.fraction("a percentage of hot keys")?;
             reader.accept("gets");
-            let share = reader.fraction("which share of the operations it gets")?;
+            let share = reader.fraction("a percentage of operations on hot keys")?;
             KeyDistribution::Hot { keys, share }
         }
         other => {

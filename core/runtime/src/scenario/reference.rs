@@ -12,13 +12,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::text::{ReferenceEntry, ReferenceSection};
 
-/// Statement keywords with examples, grouped by chapter.
+/// Chapters of statement keywords, as (title, [(keyword, example)]).
 const BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     (
-        "About the scenario",
+        "Scenario settings",
         &[
-            ("title", "title    A node falls"),
-            ("summary", "summary  Four nodes on a ring, one of them falls."),
+            ("title", "title    Node crash"),
+            ("summary", "summary  One of four nodes on a ring crashes."),
             ("tags", "tags     ring, crash"),
             ("seed", "seed     7"),
             ("end", "end      20s"),
@@ -26,12 +26,12 @@ const BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
         ],
     ),
     (
-        "The world",
+        "Hardware and topology",
         &[
             ("network", "network  latency 1ms..3ms, bandwidth 5MB/s, loss 1%"),
             ("link", "link     n1 -> n2 latency 40ms"),
             ("disk", "disk     write 200us, sync 2ms, size 10MB"),
-            ("node", "node     message 50us, entry 5us, card 10MB/s"),
+            ("node", "node     message 50us, entry 5us, nic 10MB/s"),
             ("clock", "clock    n1 drift 2%"),
             ("group", "group    left: n1 n2"),
             ("rack", "rack     r1: n1 n2"),
@@ -42,7 +42,7 @@ const BEFORE_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
 
 const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
     (
-        "Columns",
+        "Vertical partitioning",
         &[
             ("table", "table    users: id 8B, name 40B, avatar 30kB"),
             ("groups", "groups   users: name | avatar"),
@@ -55,20 +55,20 @@ const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
         &[
             ("load", "load     10000 keys \"user:{n}\", values 500B"),
             ("traffic", "traffic  c: 100/s, 80% get 20% put, keys zipf 1.0"),
-            ("quiet", "at 10s   quiet c"),
+            ("stop-traffic", "at 10s   stop-traffic c"),
         ],
     ),
     (
-        "When",
+        "Timing",
         &[
             ("at", "at 2s    crash n2"),
             ("every", "every 500ms from 1s until 5s  c1: put x 1"),
             ("after", "after 1s restart n2"),
-            ("when", "when n2 crashed  say \"There it goes.\""),
+            ("when", "when n2 crashed  caption \"n2 is down.\""),
         ],
     ),
     (
-        "What goes wrong",
+        "Faults",
         &[
             ("crash", "at 2s    crash n2"),
             ("restart", "at 4s    restart n2"),
@@ -79,7 +79,7 @@ const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
             ("tear", "at 2s    tear n2"),
             ("skew", "at 2s    skew n2 40ms"),
             ("drift", "at 2s    drift n2 5%"),
-            ("cut", "at 2s    cut n1 n2 | n3 n4"),
+            ("partition", "at 2s    partition n1 n2 | n3 n4"),
             ("heal", "at 4s    heal"),
             ("slow", "at 2s    slow n2 10x"),
             ("lose", "at 2s    lose 5%"),
@@ -88,12 +88,12 @@ const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
             ("drop", "at 2s    drop n1 -> n2"),
             ("delay", "at 2s    delay n1 -> n2 by 50ms"),
             ("edit", "at 2s    edit n1 -> n2 term 9"),
-            ("nemesis", "nemesis  crash cut slow, every 1s..3s, lasting 500ms..2s, until 15s"),
+            ("nemesis", "nemesis  crash partition slow, every 1s..3s, lasting 500ms..2s, until 15s"),
             ("bug", "bug      early-ack"),
         ],
     ),
     (
-        "What changes",
+        "Membership and partitioning",
         &[
             ("join", "at 1s    join n5"),
             ("leave", "at 1s    leave n2"),
@@ -106,9 +106,9 @@ const AFTER_CLUSTERS: &[(&str, &[KeywordDoc])] = &[
         ],
     ),
     (
-        "Words and ends",
+        "Captions, stopping and expectations",
         &[
-            ("say", "at 1s    say \"Now look at n2.\""),
+            ("caption", "at 1s    caption \"Now look at n2.\""),
             ("stop", "at 9s    stop"),
             ("expect", "expect   lost = 0"),
         ],
@@ -122,7 +122,7 @@ const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
     ("moved-bytes", "< 1MB"),
     ("copied", "< 5000"),
     ("balance", "< 1.2"),
-    ("spread", "< 0.1"),
+    ("load-cv", "< 0.1"),
     ("expected-moved", "in 18%..22%"),
     ("fan-out", "< 3"),
     ("memory", "< 10kB"),
@@ -141,7 +141,7 @@ const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
     ("throughput", "> 50"),
     ("queue", "< 100"),
     ("disk-queue", "< 100"),
-    ("card-queue", "< 100"),
+    ("nic-queue", "< 100"),
     ("busy", "< 80%"),
     ("messages", "< 5000"),
     ("sent-bytes", "< 5MB"),
@@ -161,7 +161,7 @@ const EXAMPLE_COMPARISONS: &[(&str, &str)] = &[
     ("read-share", "< 30%"),
     ("stored-before", "< 10GB"),
     ("stored-after", "< 10GB"),
-    ("at-the-end", "> 90%"),
+    ("rightmost-inserts", "> 90%"),
 ];
 
 /// All chapters in reading order.
@@ -174,7 +174,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     let mut chapter = |title, keywords: &[KeywordDoc], line: &dyn Fn(KeywordDoc) -> String| {
         chapters.push(ReferenceSection::new(title, keywords, line));
     };
-    chapter("What clients do", OPERATIONS, &|(keyword, _)| {
+    chapter("Client operations", OPERATIONS, &|(keyword, _)| {
         let rest = match keyword {
             "put" => " 1",
             "cas" => " 1 2",
@@ -185,7 +185,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
         format!("at 1s    c1: {keyword} x{rest}")
     });
     let commands = Vec::from_iter(labs.keywords(|lab| lab.commands));
-    chapter("What one kind of cluster understands", &commands, &|(keyword, description)| {
+    chapter("Lab-specific commands", &commands, &|(keyword, description)| {
         format!("at 1s    {}", description.split_once(": ").map_or(keyword, |(_, line)| line))
     });
     chapters.retain(|chapter: &ReferenceSection| !chapter.entries.is_empty());
@@ -193,26 +193,26 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
     let mut chapter = |title, keywords: &[KeywordDoc], line: &dyn Fn(KeywordDoc) -> String| {
         chapters.push(ReferenceSection::new(title, keywords, line));
     };
-    chapter("How clients work", TRAFFIC_OPTIONS, &|(keyword, description)| {
+    chapter("Traffic options", TRAFFIC_OPTIONS, &|(keyword, description)| {
         let line =
             if keyword == "clients" { "20 clients" } else { option_example(keyword, description) };
         format!("traffic  c: {line}")
     });
-    chapter("How a disk behaves", DISK_OPTIONS, &|(keyword, description)| {
+    chapter("Disk options", DISK_OPTIONS, &|(keyword, description)| {
         format!("disk     {}", option_example(keyword, description))
     });
-    chapter("What work costs on a node", NODE_OPTIONS, &|(keyword, description)| {
+    chapter("Node options", NODE_OPTIONS, &|(keyword, description)| {
         format!("node     {}", option_example(keyword, description))
     });
-    chapter("What a nemesis does", NEMESIS_FAULTS, &|(keyword, _)| {
+    chapter("Nemesis faults", NEMESIS_FAULTS, &|(keyword, _)| {
         format!("nemesis  {keyword}, every 1s..3s, lasting 500ms..2s, until 15s")
     });
     let bugs: Vec<_> = labs.bugs().collect();
-    chapter("Known mistakes", &bugs, &|(keyword, _)| format!("bug      {keyword}"));
-    chapter("What `when` waits for", &Vec::from_iter(events(labs)), &|(keyword, _)| {
-        format!("when {keyword}  say \"{keyword}\"")
+    chapter("Planted bugs", &bugs, &|(keyword, _)| format!("bug      {keyword}"));
+    chapter("Trigger events", &Vec::from_iter(events(labs)), &|(keyword, _)| {
+        format!("when {keyword}  caption \"{keyword}\"")
     });
-    chapter("Laws", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
+    chapter("Invariants", &Vec::from_iter(invariants(labs)), &|(keyword, _)| {
         format!("expect   {keyword}")
     });
     let exact = |entry: KeywordDoc| -> KeywordDoc {
@@ -220,7 +220,7 @@ pub fn reference(labs: Registry) -> Vec<ReferenceSection> {
         *detailed.unwrap_or(&entry)
     };
     let metrics: Vec<KeywordDoc> = metrics(labs).map(exact).collect();
-    chapter("Measures", &metrics, &|(keyword, _)| {
+    chapter("Metrics", &metrics, &|(keyword, _)| {
         format!("expect   {keyword} {}", example_comparison(labs, keyword))
     });
     chapters

@@ -19,12 +19,13 @@ pub(super) fn is_group(scenario: &Scenario, name: &str) -> bool {
         && scenario.cluster_names().all(|cluster| cluster != name)
 }
 
+/// Returns `g1` for `g1.leader`, if `g1` is a replica group.
 #[must_use]
 pub fn group_of_leader<'n>(scenario: &Scenario, name: &'n str) -> Option<&'n str> {
     leader_of(name).filter(|group| is_group(scenario, group))
 }
 
-/// True if a client may have that name, as `g1` in `g1: put x 1` and in `traffic g`.
+/// Whether `name` can also refer to a client, as `g1` does given `g1: put x 1` or `traffic g:`.
 fn is_client(scenario: &Scenario, name: &str) -> bool {
     scenario.statements.iter().any(|statement| match &statement.command {
         Command::Get(client, ..)
@@ -46,7 +47,8 @@ pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<Stri
         && is_group_only(name)
     {
         return Some(format!(
-            "{name} is a group, and events happen at machines: this never comes. \"when {event}\" waits for any machine."
+            "trigger never fires: `{name}` is a replica group, not a node; use `when {event}` to \
+             match any node"
         ));
     }
     match &statement.command {
@@ -54,10 +56,12 @@ pub fn misuse_warning(scenario: &Scenario, statement: &Statement) -> Option<Stri
         Command::Move(_, _, to) => {
             let has_groups = scenario.clusters.iter().all(|it| !it.kind.capabilities().members().is_empty());
             (has_groups && !is_group(scenario, to))
-                .then(|| format!("Shards lie on groups such as g1, and {to} is none: this changes nothing."))
+                .then(|| format!("statement has no effect: `{to}` is not a replica group; shards \
+                 move to groups such as `g1`"))
         }
         command => referenced_names(command).find(|name| is_group_only(name)).map(|name| {
-            format!("{name} is a group and no machine: nothing happens to it. The machine that leads it is {name}.{LEADER}.")
+            format!("statement has no effect: `{name}` is a replica group, not a node; use \
+             `{name}.{LEADER}` for its leader")
         }),
     }
 }

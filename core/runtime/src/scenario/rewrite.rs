@@ -3,6 +3,7 @@
 //!
 //! Invariant: never panics, and leaves unrelated text unchanged.
 
+use super::aliases;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -21,9 +22,9 @@ pub enum Edit<'e> {
     LoadKeys(&'e [&'e str]),
     /// Sets the nemesis's faults and keeps its timing; `None` removes it.
     Nemesis(Option<&'e str>),
-    /// Statement keyword, option, and the number that precedes the option.
+    /// Sets the number before `option` in every `keyword` statement, as in `150 vnodes`.
     Option(&'e str, &'e str, u32),
-    /// Statement keyword, option, and the quantity that follows the option.
+    /// Sets the quantity after `option` in every `keyword` statement, as in `latency 2ms`.
     Amount(&'e str, &'e str, &'e str),
     /// Replaces all clusters declared with this keyword. Commands for the old clusters then apply
     /// to all; expectations about removed ones are dropped.
@@ -121,17 +122,18 @@ pub fn with_line(text: &str, line: &str) -> String {
 /// A scenario that shards a file by `column`, then resizes from `nodes` to `final_nodes`.
 #[must_use]
 pub fn placement_scenario(file: &str, column: &str, (nodes, final_nodes): (u32, u32)) -> String {
-    let mut text = format!("title    {column} as the key\n");
+    let mut text = format!("title    Sharding by {column}");
     if nodes.abs_diff(final_nodes) > 1 {
         text +=
-            "summary  Nodes change one by one here, so a row can move twice, and counts twice.\n";
+            "summary  Nodes join or leave one at a time, so a row that moves twice is counted \
+             twice.\n";
     }
     text += &format!("place    jump, {nodes} nodes\n");
     text = apply_edit(&text, &Edit::LoadFile(file, column), Time::ZERO);
     for node in nodes + 1..=final_nodes {
         text += &format!("at 1s    join n{node}\n");
     }
-    // Jump hash lets only the last node go without moving more than it must.
+    // Jump hash moves the minimum number of keys only if the highest-numbered node is removed.
     for node in (final_nodes + 1..=nodes).rev() {
         text += &format!("at 1s    leave n{node}\n");
     }
@@ -150,7 +152,7 @@ pub fn option(text: &str, keyword: &str, option: &str) -> Option<u32> {
 pub fn nemesis(text: &str) -> Option<String> {
     let stmt = source_statements(text).into_iter().find(|stmt| stmt.keyword() == "nemesis")?;
     let faults = stmt.line.tokens.iter().skip(1).take_while(|token| token.raw != ",");
-    Some(faults.map(|token| token.raw).collect::<Vec<_>>().join(" "))
+    Some(faults.map(|token| aliases::resolve(aliases::FAULTS, token.raw)).collect::<Vec<_>>().join(" "))
 }
 
 fn span(token: Token<'_>) -> Range<usize> {
@@ -217,10 +219,11 @@ fn nemesis_line(text: &str, faults: &str, end: Time) -> String {
     });
     match when {
         Some(when) => format!("nemesis  {faults},{}", when.trim_end_matches('\n')),
-        // Leave the last quarter of the run for recovery.
+        // Start after an eighth of the run (at most 1 s), and leave the last quarter for recovery.
         None => {
-            let from = (end.0 / 8_000).clamp(1, 1_000);
-            let until = (end.0 / 4_000 * 3).max(from + 1);
+            let end_ms = end.0 / 1_000;
+            let from = (end_ms / 8).clamp(1, 1_000);
+            let until = (end_ms / 4 * 3).max(from + 1);
             let timing = "every 300ms..1500ms, lasting 200ms..2s";
             format!("nemesis  {faults}, {timing}, from {from}ms, until {until}ms")
         }
@@ -323,10 +326,10 @@ mod tests {
             all("place x: ring\nplace a: ring\nexpect moved(x) < 2\nexpect moved(x) < moved(a)\n");
         assert!(kept.ends_with("7 nodes\nexpect moved(x) < 2\n"), "{kept}");
         assert!(text.contains("expect balance < 2") && text.contains("load     9 keys"));
-        let text = "place a: ring, 2 nodes\nload a: 9 keys \"a.{n}\"\nat 1s join a.n5 # a.n5\nat 2s say \"a: a.n5\"\n";
+        let text = "place a: ring, 2 nodes\nload a: 9 keys \"a.{n}\"\nat 1s join a.n5 # a.n5\nat 2s caption \"a: a.n5\"\n";
         let text = all(text);
         assert!(
-            text.ends_with("load 9 keys \"a.{n}\"\nat 1s join n5 # a.n5\nat 2s say \"a: a.n5\"\n"),
+            text.ends_with("load 9 keys \"a.{n}\"\nat 1s join n5 # a.n5\nat 2s caption \"a: a.n5\"\n"),
             "{text}"
         );
     }
@@ -358,14 +361,14 @@ mod tests {
 
     #[test]
     fn replacing_nemesis_keeps_timing() {
-        let two = "raft 3 nodes\nnemesis crash, every 1s, until 4s\nnemesis cut\nend 8s\n";
+        let two = "raft 3 nodes\nnemesis crash, every 1s, until 4s\nnemesis partition\nend 8s\n";
         let mixed = edit(two, &Edit::Nemesis(Some("skew")));
         assert_eq!(mixed, "raft 3 nodes\nnemesis  skew, every 1s, until 4s\nend 8s\n");
     }
 
     #[test]
     fn nemesis_scales_with_run_length() {
-        let mixed = apply_edit("ring 2 nodes", &Edit::Nemesis(Some("cut")), Time(400_000));
+        let mixed = apply_edit("ring 2 nodes", &Edit::Nemesis(Some("partition")), Time(400_000));
         assert!(mixed.ends_with("from 50ms, until 300ms\n"), "{mixed}");
     }
 }

@@ -12,11 +12,11 @@ use shardlab_base::text::token::TokenKind;
 use shardlab_placement::column::{AccessPattern, Query, Table};
 
 pub const METRICS: &[KeywordDoc] = &[
-    ("read-before", "bytes that a query of a table reads while all columns lie together"),
-    ("read-after", "bytes that a query of a table reads from its groups of columns"),
-    ("read-share", "what a query reads from the groups, of what it read before"),
-    ("stored-before", "bytes of a table's pages while all columns lie together"),
-    ("stored-after", "bytes of the pages of a table's groups of columns"),
+    ("read-before", "bytes read per query before vertical partitioning"),
+    ("read-after", "bytes read per query after vertical partitioning"),
+    ("read-share", "bytes read after vertical partitioning, as a fraction of those read before"),
+    ("stored-before", "size of a table's pages before vertical partitioning"),
+    ("stored-after", "size of a table's pages after vertical partitioning"),
 ];
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +25,7 @@ pub struct TableSpec {
     /// The first column is the key.
     pub column_names: Vec<String>,
     pub table: Table,
-    /// Column groups; empty if the table is not partitioned.
+    /// The column indices of each group; empty if the table is not partitioned.
     pub groups: Vec<Vec<usize>>,
     pub queries: Vec<Query>,
 }
@@ -59,16 +59,16 @@ pub(super) fn parse_statement(
     reader: &mut Reader<'_, '_>,
     scenario: &mut Scenario,
 ) -> ParseResult<()> {
-    let keyword = reader.word("table, groups, query or scan")?;
-    let name = String::from(reader.word("the name of a table")?);
+    let keyword = reader.word("`table`, `groups`, `query` or `scan`")?;
+    let name = String::from(reader.word("a table name")?);
     if !reader.accept(":") {
-        return reader.fail(String::from("A table is named so: table users: id 8B, name 40B"));
+        return reader.fail(String::from("expected `:` after the name, as in `table users: id 8B, name 40B`"));
     }
     if keyword == "table" {
         return parse_table(reader, scenario, name);
     }
     let Some(at) = scenario.tables.iter().position(|table| table.name == name) else {
-        return reader.fail(format!("There is no table \"{name}\" above this line."));
+        return reader.fail(format!("unknown table `{name}`; declare it before this line"));
     };
     let spec = &mut scenario.tables[at];
     match keyword {
@@ -84,11 +84,11 @@ fn parse_table(
     name: String,
 ) -> ParseResult<()> {
     if scenario.tables.len() == MAX_TABLES {
-        return reader.fail(format!("A scenario has at most {MAX_TABLES} tables."));
+        return reader.fail(format!("too many tables (at most {MAX_TABLES})"));
     }
     let known = scenario.tables.iter().any(|table| table.name == name);
     if known || scenario.cluster_names().any(|cluster| cluster == name) {
-        return reader.fail(format!("Something is called \"{name}\" already."));
+        return reader.fail(format!("name `{name}` is already defined"));
     }
     let table = Table {
         columns: Vec::new(),
@@ -107,21 +107,21 @@ fn parse_table(
         if reader.peek_text() == "pages" {
             reader.next_token();
             reader.accept("of");
-            spec.table.page_bytes = reader.bytes("the size of a page", MAX_PAGE_BYTES)?.max(1);
+            spec.table.page_bytes = reader.bytes("a page size", MAX_PAGE_BYTES)?.max(1);
         } else if quantity(reader.peek_text()).is_some_and(|number| number.unit == Unit::Plain) {
             spec.table.rows = reader.count("a number of rows", 0, MAX_ROWS)?;
             if !reader.accept("rows") && !reader.accept("row") {
-                return reader.fail(String::from("What of? Such as: 100000 rows"));
+                return reader.fail(String::from("expected `rows` after the count, as in `100000 rows`"));
             }
         } else {
-            let name = reader.word("the name of a column and its size, such as name 40B")?;
+            let name = reader.word("a column name and size, such as `name 40B`")?;
             if spec.column_names.iter().any(|known| known == name) {
-                return reader.fail(format!("There is a column \"{name}\" already."));
+                return reader.fail(format!("column `{name}` is already defined"));
             }
             if spec.column_names.len() == MAX_COLUMNS {
-                return reader.fail(format!("A table has at most {MAX_COLUMNS} columns."));
+                return reader.fail(format!("too many columns (at most {MAX_COLUMNS})"));
             }
-            spec.table.columns.push(reader.bytes("the size of a column", MAX_COLUMN_BYTES)?);
+            spec.table.columns.push(reader.bytes("a column size", MAX_COLUMN_BYTES)?);
             spec.column_names.push(name.to_string());
         }
         if !reader.accept(",") {
@@ -129,7 +129,7 @@ fn parse_table(
         }
     }
     if spec.column_names.is_empty() {
-        return reader.fail(String::from("A table has a column at least: its key."));
+        return reader.fail(String::from("a table requires at least a key column"));
     }
     scenario.tables.push(spec);
     Ok(())
@@ -142,7 +142,7 @@ fn parse_columns(reader: &mut Reader<'_, '_>, spec: &TableSpec) -> ParseResult<V
         let Some(at) = spec.column_names.iter().position(|name| name == token.raw) else {
             let some: Vec<&str> = spec.column_names.iter().take(12).map(String::as_str).collect();
             return reader.fail(format!(
-                "{} has no column \"{}\". It has: {}.",
+                "table `{}` has no column `{}`; expected one of: {}",
                 spec.name,
                 token.raw,
                 some.join(", ")
@@ -153,7 +153,7 @@ fn parse_columns(reader: &mut Reader<'_, '_>, spec: &TableSpec) -> ParseResult<V
         }
     }
     if columns.is_empty() {
-        return reader.fail(String::from("Which columns?"));
+        return reader.expected_next("column names");
     }
     Ok(columns)
 }
@@ -167,7 +167,7 @@ fn parse_groups(reader: &mut Reader<'_, '_>, spec: &mut TableSpec) -> ParseResul
         group.retain(|column| *column > 0);
         if let Some(duplicate) = group.iter().find(|at| groups.iter().any(|g| g.contains(at))) {
             let name = &spec.column_names[*duplicate];
-            return reader.fail(format!("\"{name}\" is in two groups."));
+            return reader.fail(format!("column `{name}` is in two groups"));
         }
         groups.push(group);
         if !reader.accept("|") {
@@ -185,9 +185,9 @@ fn parse_query(
     access: AccessPattern,
 ) -> ParseResult<()> {
     if spec.queries.len() == MAX_QUERIES {
-        return reader.fail(format!("A table is asked at most {MAX_QUERIES} things."));
+        return reader.fail(format!("too many queries on one table (at most {MAX_QUERIES})"));
     }
-    let share = reader.fraction("a share of all queries")?;
+    let share = reader.fraction("a percentage of queries")?;
     let columns = parse_columns(reader, spec)?;
     spec.queries.push(Query { columns, access, share });
     Ok(())
@@ -199,7 +199,7 @@ pub(super) fn check(scenario: &Scenario, diagnostics: &mut Vec<Diagnostic>) {
         let sum: u64 = spec.queries.iter().map(|query| u64::from(query.share)).sum();
         if sum != 1_000_000 && !spec.queries.is_empty() {
             let message = format!(
-                "The queries of {} make {}.{:02}% together; they count as if it were 100%.",
+                "query percentages of table `{}` sum to {}.{:02}%; they are normalized to 100%",
                 spec.name,
                 sum / 10_000,
                 sum / 100 % 100

@@ -51,7 +51,7 @@ fn expand_range(word: &str) -> Vec<String> {
 pub(super) fn parse_vary(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -> ParseResult<()> {
     let line = reader.line().number;
     reader.next_token();
-    let parameter = String::from(reader.word("what varies, such as nodes or rate")?);
+    let parameter = String::from(reader.word("a parameter, such as `nodes` or `rate`")?);
     let mut values: Vec<String> = Vec::new();
     while let Some(token) = reader.next_token() {
         if token.raw != "," {
@@ -60,13 +60,13 @@ pub(super) fn parse_vary(reader: &mut Reader<'_, '_>, scenario: &mut Scenario) -
     }
     if values.len() < 2 {
         return reader
-            .fail(format!("Between which values? Write two or more: vary {parameter} 1 2 4"));
+            .fail(format!("expected at least two values, as in `vary {parameter} 1 2 4`"));
     }
     if values.len() > MAX_VALUES {
-        return reader.fail(format!("At most {MAX_VALUES} values."));
+        return reader.fail(format!("too many values (at most {MAX_VALUES})"));
     }
     if scenario.vary.is_some() {
-        return reader.fail(String::from("One quantity varies at a time."));
+        return reader.fail(String::from("only one `vary` statement is allowed"));
     }
     scenario.vary = Some(VarySpec { parameter, values, line });
     Ok(())
@@ -110,14 +110,15 @@ pub(super) fn check(scenario: &Scenario, lines: &[Line<'_>], diagnostics: &mut V
         && value_spans(lines, &vary.parameter).is_empty()
     {
         let message = format!(
-            "Nothing in this text has \"{}\" to vary: it takes the place of a number beside that word, such as 3 nodes or latency 2ms; rate is that of traffic.",
+            "parameter `{}` does not occur in the scenario; name an option that has a value, as \
+             in `3 nodes` or `latency 2ms`, or `rate` for the traffic rate",
             vary.parameter
         );
         Reader::new(line, diagnostics).error_at((token.start, token.end()), message, None);
     }
 }
 
-/// Each value with its scenario source; empty without a sweep.
+/// One (parameter value, scenario source) pair per value; empty without a sweep.
 #[must_use]
 pub fn variants(labs: Registry, text: &str) -> Vec<(String, String)> {
     let (scenario, _) = super::parse(labs, text);

@@ -13,7 +13,7 @@ type CompletedOperation = (Time, Option<Duration>);
 
 fn period_stats(completed: &[CompletedOperation], span: Duration) -> PeriodStats {
     let mut histogram = Histogram::default();
-    completed.iter().filter_map(|one| one.1).for_each(|latency| histogram.add(latency));
+    completed.iter().filter_map(|(_, latency)| *latency).for_each(|latency| histogram.add(latency));
     PeriodStats {
         duration: span,
         completed: histogram.total(),

@@ -40,10 +40,9 @@ pub(super) fn build(run: &mut Run, script: &Script, out: EventBuffer<'_>) {
         }
     }
     run.clusters = Rc::new(states);
-    let start = |command: &&Command| is_environment_setting(command);
     let at_start = scenario.statements.iter().filter(|statement| statement.when == When::Start);
     let commands: Vec<&Command> = at_start.map(|statement| &statement.command).collect();
-    for command in commands.iter().copied().filter(|command| start(command)) {
+    for command in commands.iter().copied().filter(|command| is_environment_setting(command)) {
         execute(run, script, command, out);
     }
 }
@@ -85,9 +84,9 @@ fn add_node(run: &mut Run, scenario: &Scenario, node: NodeId, config: Config) {
         }
     }
     let added = run.world.add(name, config, profile);
-    assert!(added == node, "the world and the table count nodes alike");
+    assert!(added == node, "the world and the node table must assign the same node ID");
     run.apply_clock_overrides(node);
-    let worker = run.nodes.data_nodes().any(|worker| worker == node);
+    let worker = run.nodes.data_nodes().any(|other| other == node);
     for statement in &scenario.statements {
         if let (When::Start, Command::Node(names, change)) = (&statement.when, &statement.command)
             && (names.is_empty() && worker

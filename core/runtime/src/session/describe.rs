@@ -82,18 +82,18 @@ fn describe_event(
         }
         SimEventKind::Lost { reason } => {
             let reason = match reason {
-                LossReason::Random => "the link lost it",
-                LossReason::Partitioned => "the link is cut",
-                LossReason::Down => "nobody is there",
-                LossReason::Dropped => "it was dropped by hand",
+                LossReason::Random => "random loss",
+                LossReason::Partitioned => "network partition",
+                LossReason::Down => "receiver is down",
+                LossReason::Dropped => "dropped by the scenario",
             };
-            (TimelineLane::Network, "lost", format!("⇥ a message did not arrive: {reason}"))
+            (TimelineLane::Network, "lost", format!("⇥ message lost: {reason}"))
         }
         SimEventKind::TimerFired(timer) => {
-            (TimelineLane::Network, "alarm", format!("alarm: {}", timer.text()))
+            (TimelineLane::Network, "timer-fired", format!("timer fired: {}", timer.text()))
         }
         SimEventKind::WriteCompleted { bytes } => {
-            (TimelineLane::Network, "landed", format!("{bytes} B are on the disk"))
+            (TimelineLane::Network, "write-completed", format!("wrote {bytes} B to disk"))
         }
         SimEventKind::Requested { request, .. } => {
             (TimelineLane::Operation, "requested", request.text())
@@ -111,11 +111,11 @@ fn describe_event(
     }
 }
 
-/// Formats one side of a partition or link rule. `given` supplies the names of nodes that have not
+/// Formats one side of a partition or link rule. `declared_names` includes nodes that have not
 /// joined yet.
 fn format_side(side: &NodeSelector, given: &[String], nodes: &NodeTable) -> String {
     const MAX_NAMES: usize = 4;
-    let NodeSelector::Only(some) = side else { return String::from("the others") };
+    let NodeSelector::Only(some) = side else { return String::from("all other nodes") };
     let not_yet_joined = given.iter().filter(|name| nodes.resolve(name).is_empty()).cloned();
     let names: Vec<String> =
         some.iter().map(|node| nodes.name(*node)).chain(not_yet_joined).collect();
@@ -135,30 +135,30 @@ pub fn format_link_rule(
         format!("{} to {}", format_side(&rule.from, from, nodes), format_side(&rule.to, to, nodes))
     };
     let share = |millionths: u32, label: &str| match millionths {
-        0 => format!("nothing {label}"),
-        some => format!("{} {label}", Number::share(some.into()).format()),
+        0 => format!("no {label}"),
+        millionths => format!("{} {label}", Number::share(millionths.into()).format()),
     };
     let change = &rule.change;
     let latency = change.latency.map(|latency| match latency {
         DelayDistribution::Constant(span) => format!("latency {span}"),
         DelayDistribution::Uniform(low, high) => format!("latency {low} to {high}"),
-        DelayDistribution::Normal { mean, .. } => format!("latency about {mean}"),
-        DelayDistribution::Longtail { median, p99 } => format!("latency {median}, at times {p99}"),
+        DelayDistribution::Normal { mean, .. } => format!("mean latency {mean}"),
+        DelayDistribution::Longtail { median, p99 } => format!("median latency {median}, p99 {p99}"),
     });
     let bandwidth = change.bandwidth.map(|rate| match rate {
-        0 => String::from("any bandwidth"),
+        0 => String::from("unlimited bandwidth"),
         rate => format!("{}/s", Number::bytes(rate).format()),
     });
     let slow = change.slowdown.map(|hundredths| match hundredths {
-        100 => String::from("as quick as before"),
-        slow => format!("{} times as slow", Number::ratio(i64::from(slow) * 10_000).format()),
+        100 => String::from("normal speed"),
+        slow => format!("{}× slowdown", Number::ratio(i64::from(slow) * 10_000).format()),
     });
     let parts = [
         latency,
         bandwidth,
-        change.loss.map(|loss| share(loss, "lost")),
-        change.duplicate.map(|twice| share(twice, "doubled")),
-        change.reorder.map(|apart| share(apart, "out of order")),
+        change.loss.map(|loss| share(loss, "loss")),
+        change.duplicate.map(|twice| share(twice, "duplication")),
+        change.reorder.map(|apart| share(apart, "reordering")),
         slow,
     ];
     let parts: Vec<String> = parts.into_iter().flatten().collect();
@@ -173,10 +173,10 @@ pub fn format_partition(
     let left = format_side(&partition.left, left, nodes);
     let right = format_side(&partition.right, right, nodes);
     match (&partition.left, &partition.right, partition.one_way) {
-        (_, _, true) => format!("cut: nothing from {left} to {right}"),
-        (NodeSelector::Only(_), NodeSelector::AllExcept(_), false) => format!("cut off: {left}"),
-        (NodeSelector::AllExcept(_), NodeSelector::Only(_), false) => format!("cut off: {right}"),
-        _ => format!("cut apart: {left} | {right}"),
+        (_, _, true) => format!("one-way partition: {left} cannot reach {right}"),
+        (NodeSelector::Only(_), NodeSelector::AllExcept(_), false) => format!("isolated: {left}"),
+        (NodeSelector::AllExcept(_), NodeSelector::Only(_), false) => format!("isolated: {right}"),
+        _ => format!("partition: {left} | {right}"),
     }
 }
 
@@ -184,9 +184,9 @@ pub fn format_partition(
 fn format_drift(drift: i32) -> String {
     let (size, direction) = (drift.unsigned_abs(), if drift < 0 { "slow" } else { "fast" });
     match size {
-        0 => String::from("its clock runs as fast as true time"),
-        1..10_000 => format!("its clock runs {size} ppm {direction}"),
-        _ => format!("its clock runs {} {direction}", Number::share(size.into()).format()),
+        0 => String::from("clock stops drifting"),
+        1..10_000 => format!("clock runs {size} ppm {direction}"),
+        _ => format!("clock runs {} {direction}", Number::share(size.into()).format()),
     }
 }
 
@@ -198,69 +198,70 @@ fn fault_kind(fault: Fault) -> &'static str {
         Fault::Resumed => "resumed",
         Fault::Wiped => "wiped",
         Fault::Corrupted => "corrupted",
-        Fault::TearArmed => "loosened",
+        Fault::TearArmed => "torn-write-armed",
         Fault::Torn { .. } => "torn",
         Fault::WriteFailed(_) => "write-failed",
         Fault::Halted => "halted",
         Fault::Unsynced { .. } => "unsynced",
         Fault::ClockSkewed { .. } => "skewed",
         Fault::ClockRate { .. } => "drifting",
-        Fault::Partitioned { .. } => "cut",
+        Fault::Partitioned { .. } => "partitioned",
         Fault::Healed => "healed",
         Fault::Network { .. } => "network",
         Fault::Disk { .. } => "disk",
         Fault::Delayed { .. } => "delayed",
-        Fault::Duplicated => "doubled",
+        Fault::Duplicated => "duplicated",
         Fault::Mutated => "edited",
-        Fault::NodeCost { .. } => "work",
+        Fault::NodeCost { .. } => "node-cost",
     }
 }
 
+/// Describes a fault. For a node fault, the text is meant to follow the node's name.
 fn format_fault(fault: Fault) -> String {
     String::from(match fault {
         Fault::Started => "starts",
         Fault::Crashed => "crashes",
-        Fault::Paused => "stands still",
-        Fault::Resumed => "resumed",
-        Fault::Wiped => "has an empty disk",
-        Fault::Corrupted => "a record on its disk is damaged",
-        Fault::TearArmed => "the next crash leaves any of the writes under way, whole or torn",
+        Fault::Paused => "pauses",
+        Fault::Resumed => "resumes",
+        Fault::Wiped => "disk is wiped",
+        Fault::Corrupted => "disk has a corrupted record",
+        Fault::TearArmed => "may keep, lose or tear any in-flight write at its next crash",
         Fault::Torn { lost, kept, torn } => {
             let count = |count: u32, label: &str| (count > 0).then(|| format!("{count} {label}"));
-            let parts = [count(lost, "lost"), count(kept, "whole"), count(torn, "torn")];
+            let parts = [count(lost, "lost"), count(kept, "intact"), count(torn, "torn")];
             let parts: Vec<String> = parts.into_iter().flatten().collect();
-            return format!("of the writes under way: {}", parts.join(", "));
+            return format!("crashed with writes in flight: {}", parts.join(", "));
         }
-        Fault::WriteFailed(WriteError::Full) => "a write failed: the disk is full",
-        Fault::WriteFailed(WriteError::Failed) => "a write failed with an error of the disk",
-        Fault::Halted => "stops its process: it cannot know what its disk holds",
+        Fault::WriteFailed(WriteError::Full) => "write failed: disk full",
+        Fault::WriteFailed(WriteError::Failed) => "write failed: I/O error",
+        Fault::Halted => "halts because its disk state is unknown",
         Fault::Unsynced { writes } => {
-            return format!("the crash took {writes} writes that the disk had called safe");
+            return format!("lost {writes} writes that its disk had reported as durable");
         }
         Fault::ClockSkewed { by } => {
             let sign = if by < 0 { "-" } else { "" };
-            return format!("its wall clock jumps by {sign}{}", Duration(by.unsigned_abs()));
+            return format!("wall clock jumps by {sign}{}", Duration(by.unsigned_abs()));
         }
         Fault::ClockRate { drift } => return format_drift(drift),
-        Fault::Partitioned { .. } => "the network is cut",
-        Fault::Healed => "the network is whole again",
-        Fault::Network { .. } => "links behave differently",
-        Fault::Disk { before: was, after: is } if is.0 > was.0 => {
-            "the disk is slower or less reliable now"
+        Fault::Partitioned { .. } => "network partitioned",
+        Fault::Healed => "network healed",
+        Fault::Network { .. } => "link settings changed",
+        Fault::Disk { before, after } if after.0 > before.0 => {
+            "disk becomes slower or less reliable"
         }
-        Fault::Disk { before: was, after: is } if is.0 < was.0 => {
-            "the disk is quicker or more reliable now"
+        Fault::Disk { before, after } if after.0 < before.0 => {
+            "disk becomes faster or more reliable"
         }
-        Fault::Disk { .. } => "the disk behaves differently",
+        Fault::Disk { .. } => "disk settings changed",
         Fault::Delayed { by } => {
-            return format!("a message on its way here is put off by {}", Duration(by));
+            return format!("has an incoming message delayed by {}", Duration(by));
         }
-        Fault::Duplicated => "a message on its way here will arrive twice",
+        Fault::Duplicated => "has an incoming message duplicated",
         Fault::Mutated => {
-            "a message on its way here was edited: outside the fault model from now on"
+            "has an incoming message tampered with; the run is now outside the fault model"
         }
-        Fault::NodeCost { before: was, after: is } if is.0 > was.0 => "works more slowly",
-        Fault::NodeCost { before: was, after: is } if is.0 < was.0 => "works faster",
-        Fault::NodeCost { .. } => "works at another speed",
+        Fault::NodeCost { before, after } if after.0 > before.0 => "slows down",
+        Fault::NodeCost { before, after } if after.0 < before.0 => "speeds up",
+        Fault::NodeCost { .. } => "processing costs changed",
     })
 }

@@ -141,7 +141,7 @@ impl Session {
         lanes
     }
 
-    /// Whether `mutation` applies to the in-flight message sent by event `sent`.
+    /// Whether `mutation` applies to the in-flight message sent by event `send_seq`.
     #[must_use]
     pub fn can_mutate(&self, sent: u32, mutation: &MessageMutation) -> bool {
         let flight = self.view.world.in_flight().find(|(flight, _)| flight.sent == sent);

@@ -99,11 +99,11 @@ pub(super) fn execute(run: &mut Run, script: &Script, command: &Command, out: Ev
             };
             change_topology(run, script, names, learn, out);
         }
-        Command::Split(of, _)
-        | Command::Merge(of, _)
-        | Command::Move(of, ..)
-        | Command::Explain(of, _) => {
-            execute_placement_command(run, script, command, of.as_deref(), out);
+        Command::Split(cluster_name, _)
+        | Command::Merge(cluster_name, _)
+        | Command::Move(cluster_name, ..)
+        | Command::Explain(cluster_name, _) => {
+            execute_placement_command(run, script, command, cluster_name.as_deref(), out);
         }
         Command::Get(client, key) => {
             submit_operation(run, script, client, &ClientOperation::Get(Key::new(key)), out);
@@ -147,18 +147,18 @@ impl NameResolver<'_> {
     }
 
     fn node(&self, run: &Run, name: &str) -> Vec<NodeId> {
-        let Some(of) = leader_of(name) else { return run.nodes.resolve(name) };
+        let Some(cluster_name) = leader_of(name) else { return run.nodes.resolve(name) };
         if group_of_leader(self.scenario, name).is_some() {
             return run
                 .resolved_group_leaders
                 .iter()
-                .filter(|it| it.0 == name)
-                .map(|it| it.1)
+                .filter(|(leader_name, _)| leader_name == name)
+                .map(|(_, node)| *node)
                 .collect();
         }
-        let of = select_clusters(self.scenario, Some(of).filter(|of| !of.is_empty()));
+        let clusters = select_clusters(self.scenario, Some(cluster_name).filter(|name| !name.is_empty()));
         let is_target =
-            |node: &NodeId| run.nodes.get(*node).is_some_and(|it| of.contains(&it.cluster));
+            |node: &NodeId| run.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster));
         self.leaders.iter().copied().filter(is_target).collect()
     }
 }
@@ -169,14 +169,14 @@ fn execute_lab_command(
     command: &TargetedCommand,
     out: EventBuffer<'_>,
 ) {
-    let TargetedCommand { cluster: of, names, command: lab_command, .. } = command;
+    let TargetedCommand { cluster, names, command: lab_command, .. } = command;
     let nodes = match names.is_empty() {
         false => resolver.nodes(run, names),
         true => {
-            let clusters = select_clusters(resolver.scenario, of.as_deref());
+            let clusters = select_clusters(resolver.scenario, cluster.as_deref());
             let actors = (0..).zip(run.nodes.all());
-            let lab_command = actors.filter(|(_, actor)| clusters.contains(&actor.cluster));
-            lab_command.map(|(number, _)| NodeId(number)).collect()
+            let members = actors.filter(|(_, actor)| clusters.contains(&actor.cluster));
+            members.map(|(number, _)| NodeId(number)).collect()
         }
     };
     for_each_node(run, &nodes, |run, node| {
@@ -188,9 +188,9 @@ fn execute_lab_command(
 }
 
 fn stop_traffic(run: &mut Run, name: &str, out: EventBuffer<'_>) {
+    // The clients of traffic `c` are named `c1`, `c2` and so on.
     let is_match = |short: &str| {
-        let number = short.strip_prefix(name).unwrap_or("x");
-        number.bytes().all(|b| b.is_ascii_digit())
+        short.strip_prefix(name).is_some_and(|suffix| suffix.bytes().all(|b| b.is_ascii_digit()))
     };
     let actors = run.nodes.all().iter().enumerate();
     let clients: Vec<NodeId> = actors
@@ -241,11 +241,11 @@ fn explain(
             continue;
         };
         let found = prune(levels, predicates);
-        let (touched, of, tree) = (found.touched, found.total, found.render().into());
+        let (touched, total, tree) = (found.touched, found.total, found.render().into());
         let node = run.clusters[cluster].coordinator();
         run.world.record(
             node,
-            TraceEvent::Script(ScriptEvent::Explained { touched, total: of, tree }),
+            TraceEvent::Script(ScriptEvent::Explained { touched, total, tree }),
             out,
         );
     }
@@ -274,20 +274,20 @@ fn resolve_leaders(run: &mut Run, scenario: &Scenario, command: &Command) -> Vec
 
 /// Binds `name` to the leader of `group` in each of `clusters`.
 fn resolve_group_leaders(run: &mut Run, name: &str, (clusters, group): (Vec<usize>, &str)) {
-    run.resolved_group_leaders.retain(|it| it.0 != name);
+    run.resolved_group_leaders.retain(|(leader_name, _)| leader_name != name);
     for cluster in clusters {
-        let members = (0..).map(NodeId).zip(run.nodes.all()).filter(|it| it.1.cluster == cluster);
+        let members = (0..).map(NodeId).zip(run.nodes.all()).filter(|(_, entry)| entry.cluster == cluster);
         let term = |(node, _)| Some((run.world.machine(node)?.group_leader_term(group)?, node));
         let newest = members.filter_map(term).max();
         run.resolved_group_leaders.extend(newest.map(|(_, node)| (String::from(name), node)));
     }
 }
 
-/// Indexes of the clusters named `of`, or all clusters for `None`.
-pub(super) fn select_clusters(scenario: &Scenario, of: Option<&str>) -> Vec<usize> {
-    let is_match = |name: &str| of.is_none_or(|of| of == name);
+/// Indexes of the clusters named `cluster_name`, or all clusters for `None`.
+pub(super) fn select_clusters(scenario: &Scenario, cluster_name: Option<&str>) -> Vec<usize> {
+    let is_match = |name: &str| cluster_name.is_none_or(|wanted| wanted == name);
     let clusters = scenario.clusters.iter().enumerate();
-    clusters.filter(|(_, spec)| is_match(&spec.name)).map(|(at, _)| at).collect()
+    clusters.filter(|(_, spec)| is_match(&spec.name)).map(|(index, _)| index).collect()
 }
 
 /// Applies `change` for each named node to the clusters that its prefix selects.
@@ -404,6 +404,7 @@ pub(super) fn start_traffic(
             KeyGenerator::from_list(rows, pattern, spec.distribution)
         }
     };
+    // Mean interval per client in microseconds; the rate is in millionths of an operation per second.
     let interval = match spec.think_time {
         Some(think) => u128::from(think.0),
         None => u128::from(spec.clients) * 1_000_000_000_000 / u128::from(spec.rate.max(1)),

@@ -26,11 +26,11 @@ struct ResolvedInvariant {
 impl ResolvedInvariant {
     /// Returns `None` for a metric assertion.
     fn new(scenario: &Scenario, assertion: &Assertion) -> Option<Self> {
-        let Assertion::Invariant(keyword, of) = assertion else { return None };
+        let Assertion::Invariant(keyword, subject) = assertion else { return None };
         let names = scenario.cluster_names().enumerate();
-        let targets = names.filter(|(_, name)| of.as_deref().is_none_or(|of| of == *name));
+        let targets = names.filter(|(_, name)| subject.as_deref().is_none_or(|subject| subject == *name));
         let supporting =
-            targets.map(|(at, _)| at).filter(|at| scenario.has_invariant(*at, keyword));
+            targets.map(|(index, _)| index).filter(|index| scenario.has_invariant(*index, keyword));
         Some(Self {
             invariant: scenario.labs.invariant(keyword)?,
             cluster_ids: supporting.collect(),
@@ -42,9 +42,9 @@ impl ResolvedInvariant {
         self.cluster_ids.iter().filter_map(move |at| {
             let replicas =
                 scenario.clusters.get(*at).map_or(1, |spec| spec.common.replicas as usize);
-            let monitors = monitors.get(*at)?.as_ref()?;
+            let monitor = monitors.get(*at)?.as_ref()?;
             let (metrics, now) = (metrics.clusters().get(*at)?, source.now);
-            Some(ErasedCheckInput { monitor: monitors, metrics, replicas, now })
+            Some(ErasedCheckInput { monitor, metrics, replicas, now })
         })
     }
 
@@ -55,10 +55,16 @@ impl ResolvedInvariant {
         Some(inputs.all(|cluster| self.invariant.holds(&cluster)))
     }
 
+    /// The index of the first cluster that has not exercised the invariant, with the reason.
+    fn first_vacuous_cluster(&self, source: &MetricSource<'_>) -> Option<(usize, &'static str)> {
+        let mut inputs = self.cluster_ids.iter().zip(self.inputs(source));
+        inputs.find_map(|(index, input)| Some((*index, self.invariant.vacuous_reason(&input)?)))
+    }
+
     fn describe(&self, source: &MetricSource<'_>) -> String {
         let inputs: Vec<ErasedCheckInput<'_>> = self.inputs(source).collect();
         match inputs.is_empty() {
-            true => String::from("not there"),
+            true => String::from("undefined"),
             false => self.invariant.describe(&inputs, source.nodes),
         }
     }
@@ -76,6 +82,7 @@ pub struct ExpectationChecker {
     resolved: Rc<[Option<ResolvedInvariant>]>,
     /// Expectation index and measurement at the first violation of each `always` expectation.
     first_violations: Vec<(usize, Rc<str>)>,
+    /// Time and sequence number of the last event observed.
     last_observed: (Time, u32),
 }
 
@@ -242,84 +249,94 @@ impl ExpectationChecker {
                 // A vacuous invariant satisfies neither the expectation nor its negation. One
                 // vacuous cluster suffices, because the assertion covers all of them, unless
                 // another has a violation.
-                let unbroken = decision.is_some_and(|decision| decision.holds);
-                let vacuous = resolved.filter(|_| ended && unbroken);
-                let vacuous = vacuous.and_then(|one| {
-                    let mut inputs = one.cluster_ids.iter().zip(one.inputs(source));
-                    inputs.find_map(|(cluster, of)| Some((Some(*cluster), one.invariant.vacuous_reason(&of)?)))
-                });
+                let assertion_holds = decision.is_some_and(|decision| decision.holds);
+                let vacuous_cluster = resolved
+                    .filter(|_| ended && assertion_holds)
+                    .and_then(|resolved| resolved.first_vacuous_cluster(source));
                 // Any comparison of a metric without samples is vacuous too.
                 let unmeasured = vacuous_reason(source, &expectation.assertion);
-                let vacuous = vacuous.or(unmeasured.filter(|_| ended).map(|why| (None, why)));
+                let vacuous = vacuous_cluster.map(|(_, reason)| reason);
+                let vacuous = vacuous.or(unmeasured.filter(|_| ended));
                 // Name the cluster if there are several.
-                let of = vacuous.and_then(|(cluster, _)| source.scenario.cluster(cluster?));
-                let of = of.filter(|it| !it.name.is_empty() && resolved.is_some_and(|it| it.cluster_ids.len() > 1));
-                let of = of.map_or_else(String::new, |it| format!(" by {}", it.name));
-                let vacuous = vacuous.map(|(_, why)| why);
+                let in_cluster = vacuous_cluster
+                    .filter(|_| resolved.is_some_and(|resolved| resolved.cluster_ids.len() > 1))
+                    .and_then(|(cluster, _)| source.scenario.cluster(cluster))
+                    .filter(|spec| !spec.name.is_empty())
+                    .map_or_else(String::new, |spec| format!(" in cluster {}", spec.name));
                 if vacuous.is_some() {
                     holds = Some(false);
                 }
                 let measured = match unmeasured {
-                    Some(_) if current.is_none() => String::from("nothing measured"),
+                    Some(_) if current.is_none() => String::from("no samples"),
                     _ => format_measurement(source, &expectation.assertion, resolved),
                 };
-                let first_violation = self.first_violations.iter().find(|(at, _)| *at == number);
+                let first_violation = self.first_violations.iter().find(|(index, _)| *index == number);
                 let first_violation = first_violation.map(|(_, measured)| &**measured).filter(|it| *it != measured);
                 // If the invariant is still violated, the current measurement is more informative.
                 let first_violation = first_violation.filter(|_| resolved.is_none() || current == Some(true));
                 let mut evidence = evidence(source, &expectation.assertion, resolved);
                 if evidence.is_empty() {
                     // The end of the run is not an event that can be inspected.
-                    let shown = decision.filter(|one| end != Some((one.at, one.seq)));
-                    evidence.extend(shown.map(|decision| decision.seq));
+                    let at_event = decision.filter(|it| end != Some((it.at, it.seq)));
+                    evidence.extend(at_event.map(|decision| decision.seq));
                 }
-                let mut gloss = None;
+                let (labs, assertion) = (source.scenario.labs, &expectation.assertion);
+                let description = keyword_description(labs, assertion);
+                let mut short_reason = None;
+                let reason = match (monitor.operator(), decision) {
+                    _ if let Some(cause) = vacuous => {
+                        let problem = match resolved {
+                            Some(_) => format!("The invariant was never exercised{in_cluster}"),
+                            None => String::from("The metric has no samples"),
+                        };
+                        format!("{problem}: {cause}. This does not count as a pass.")
+                    }
+                    // The final value may differ from the one that decided the verdict.
+                    (TemporalOperator::Always, Some(decision))
+                        if let Some(value) = first_violation =>
+                    {
+                        let at = Duration(decision.at.0);
+                        format!("Measured {value} at {at}. Now {measured}: {description}.")
+                    }
+                    (TemporalOperator::Sometimes, Some(decision))
+                        if decision.holds && current == Some(false) =>
+                    {
+                        let at = Duration(decision.at.0);
+                        format!("Satisfied at {at}. Now {measured}: {description}.")
+                    }
+                    (TemporalOperator::Eventually(Some(within)), Some(decision))
+                        if !decision.holds && monitor.is_late() =>
+                    {
+                        let (at, fault_at) = (Duration(decision.at.0), monitor.last_fault());
+                        let origin = match fault_at {
+                            Time::ZERO => String::from("the start"),
+                            _ => format!("the last fault at {}", Duration(fault_at.0)),
+                        };
+                        let delay = decision.at.since(fault_at);
+                        format!(
+                            "Satisfied only since {at}, {delay} after {origin}, and not within \
+                             {within}. Now {measured}: {description}."
+                        )
+                    }
+                    _ => {
+                        let missing = current.is_none() && unmeasured.is_none();
+                        let reason = reason(labs, assertion, &measured, holds, missing);
+                        if holds.is_some() && !missing {
+                            short_reason = Some(describe_assertion(labs, assertion));
+                        }
+                        match truncated.filter(|_| holds.is_none()) {
+                            Some(truncated) => undecided_reason(&truncated, &reason),
+                            None => reason,
+                        }
+                    }
+                };
                 Verdict {
                     text: expectation.text.clone(),
-                    span: expectation.span, negated: expectation.negated,
+                    span: expectation.span,
+                    negated: expectation.negated,
                     holds,
-                    reason: match (monitor.operator(), decision) {
-                        _ if vacuous.is_some() => format!(
-                            "{}: {}. So it does not count as held.",
-                            match resolved {
-                                Some(_) => format!("The law was never put to the test{of}"),
-                                None => String::from("There was nothing to measure"),
-                            },
-                            vacuous.unwrap_or_default()
-                        ),
-                        // The final value may differ from the one that decided the verdict.
-                        (TemporalOperator::Always, Some(one)) if let Some(first_violation) = first_violation => {
-                            let (at, description) = (Duration(one.at.0), keyword_description(source.scenario.labs, &expectation.assertion));
-                            format!("It was {first_violation} at {at}. By now {measured}: {description}.")
-                        }
-                        (TemporalOperator::Sometimes, Some(one)) if one.holds && current == Some(false) => {
-                            let (at, description) = (Duration(one.at.0), keyword_description(source.scenario.labs, &expectation.assertion));
-                            format!("It was so at {at}. By now {measured}: {description}.")
-                        }
-                        (TemporalOperator::Eventually(Some(within)), Some(one)) if !one.holds && monitor.is_late() => {
-                            let (at, fault) = (Duration(one.at.0), monitor.last_fault());
-                            let since = match fault {
-                                Time::ZERO => String::from("the start"),
-                                fault => format!("the last fault, at {}", Duration(fault.0)),
-                            };
-                            let late = one.at.since(fault);
-                            format!(
-                                "It is so only since {at}, {late} after {since}, and not within {within}. \
-                                 Now {measured}: {}.",
-                                keyword_description(source.scenario.labs, &expectation.assertion)
-                            )
-                        }
-                        _ => {
-                            let missing = current.is_none() && unmeasured.is_none();
-                            let reason = reason(source.scenario.labs, &expectation.assertion, &measured, holds, missing);
-                            gloss = holds.filter(|_| !missing).map(|_| self::describe_assertion(source.scenario.labs, &expectation.assertion));
-                            match truncated.filter(|_| holds.is_none()) {
-                                Some(truncated) => undecided_reason(&truncated, &reason),
-                                None => reason,
-                            }
-                        }
-                    },
-                    short_reason: gloss,
+                    reason,
+                    short_reason,
                     measured: first_violation.map_or(measured.clone(), String::from),
                     at: decision.map(|decision| decision.at),
                     evidence,
@@ -399,10 +416,10 @@ fn vacuous_reason(source: &MetricSource<'_>, assertion: &Assertion) -> Option<&'
 
 fn clusters<'s>(
     source: &MetricSource<'s>,
-    of: Option<&str>,
+    subject: Option<&str>,
 ) -> impl Iterator<Item = &'s ClusterMetrics> {
     let named = source.scenario.cluster_names().zip(source.metrics.clusters());
-    named.filter(move |(cluster, _)| of.is_none_or(|name| *cluster == name)).map(|(_, of)| of)
+    named.filter(move |(cluster, _)| subject.is_none_or(|name| *cluster == name)).map(|(_, metrics)| metrics)
 }
 
 fn format_measurement(
@@ -423,13 +440,13 @@ fn format_measurement(
                     Some(bound) => number.format_distinct_from(bound),
                     None => number.format(),
                 };
-                number.map_or_else(|| String::from("not there"), shown)
+                number.map_or_else(|| String::from("undefined"), shown)
             };
             match expected {
                 Expected::Metric(other) => {
                     let other = source.evaluate(other);
                     let of = |number: Option<Number>| number.map(|number| number.millionths);
-                    format!("{} against {}", beside(value, of(other)), beside(other, of(value)))
+                    format!("{} vs {}", beside(value, of(other)), beside(other, of(value)))
                 }
                 Expected::Number(other) => beside(value, Some(*other)),
                 Expected::Range(low, high) => {
@@ -439,7 +456,7 @@ fn format_measurement(
             }
         }
         Assertion::Invariant(..) => {
-            resolved.map_or_else(|| String::from("not there"), |resolved| resolved.describe(source))
+            resolved.map_or_else(|| String::from("undefined"), |resolved| resolved.describe(source))
         }
     }
 }
@@ -500,7 +517,7 @@ fn assertion_keyword(assertion: &Assertion) -> &str {
 /// Explains the lack of a verdict in a truncated run.
 #[must_use]
 pub fn undecided_reason(truncated: &Truncation, so_far: &str) -> String {
-    format!("Not decided. {} {so_far}", truncated.message())
+    format!("Undecided. {} {so_far}", truncated.message())
 }
 
 fn reason(
@@ -513,17 +530,17 @@ fn reason(
     if missing {
         return match assertion_keyword(assertion) {
             keyword @ ("queue" | "busy") => format!(
-                "Work costs no time here, so there is no {keyword}: say first what a message costs, such as \
-                 node message 50us."
+                "`{keyword}` is undefined because processing takes no time. Set a cost, such as \
+                 `node message 50us`."
             ),
-            "card-queue" => String::from(
-                "No network card here has a limit, so there is no card-queue: say first what one sends, such \
-                 as node card 10MB/s.",
+            "nic-queue" => String::from(
+                "`nic-queue` is undefined because no network card has a rate limit. Set one, \
+                 such as `node nic 10MB/s`.",
             ),
             invariant if matches!(assertion, Assertion::Invariant(_, Some(_))) => {
-                format!("There is no cluster of that name here that has the law {invariant}.")
+                format!("No cluster of that name defines the invariant `{invariant}`.")
             }
-            keyword => format!("There is no {keyword} of what runs here."),
+            keyword => format!("`{keyword}` is undefined in this scenario."),
         };
     }
     match holds {
@@ -537,6 +554,6 @@ fn reason(
 
 /// The description that follows the measurement in a verdict's reason.
 fn describe_assertion(labs: Registry, assertion: &Assertion) -> String {
-    let prefix = if matches!(assertion, Assertion::Invariant(..)) { "The law: " } else { "" };
+    let prefix = if matches!(assertion, Assertion::Invariant(..)) { "Invariant: " } else { "" };
     format!("{prefix}{}.", keyword_description(labs, assertion))
 }

@@ -18,7 +18,7 @@ pub struct KeyLookupView {
     pub position: u64,
     /// The steps of the lookup as `(label, value)`.
     pub steps: Vec<(&'static str, String)>,
-    /// The primary node; empty if the rule has no nodes.
+    /// The primary node; empty for a real system.
     pub owner: String,
     /// The replicas other than `owner`.
     pub replicas: Vec<String>,

@@ -132,7 +132,7 @@ pub struct KeyCollector {
 enum LoadReader {
     Pattern(KeyPattern),
     List,
-    /// A CSV file, read up to byte offset `at`.
+    /// A CSV file, read up to byte `offset`.
     File {
         bytes: Rc<[u8]>,
         at: usize,

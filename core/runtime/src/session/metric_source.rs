@@ -42,9 +42,9 @@ impl MetricSource<'_> {
     #[must_use]
     pub fn vacuous_reason(&self, name: &MetricName) -> Option<&'static str> {
         let keyword = name.keyword.as_str();
-        let of = name.subject.as_deref();
+        let subject = name.subject.as_deref();
         let targets = self.scenario.cluster_names().enumerate();
-        let targets = targets.filter(|(_, cluster)| of.is_none_or(|of| of == *cluster));
+        let targets = targets.filter(|(_, cluster)| subject.is_none_or(|subject| subject == *cluster));
         let reports_metric = |at: &usize| {
             let kind = self.scenario.cluster(*at).map(|it| &it.kind);
             match kind.is_some_and(|kind| kind.lab().is_precomputed) {
@@ -73,7 +73,7 @@ impl MetricSource<'_> {
                 keyword,
                 "lost"
                     | "balance"
-                    | "spread"
+                    | "load-cv"
                     | "moved"
                     | "moved-keys"
                     | "unavailable"
@@ -88,7 +88,7 @@ impl MetricSource<'_> {
                 false => m.common.ledger.has_acknowledged(),
             });
             let mut none = || !keyed.any(|has| has);
-            (is_key_metric && none()).then_some("there was no key, and nobody wrote one")
+            (is_key_metric && none()).then_some("no key was loaded or written")
         };
         // Lab-specific clients do not appear in the shared client metrics.
         let has_lab_clients = |at: &usize| {
@@ -142,7 +142,7 @@ impl MetricSource<'_> {
             {
                 return None;
             }
-            "queue" | "busy" | "disk-queue" | "card-queue" => {
+            "queue" | "busy" | "disk-queue" | "nic-queue" => {
                 let in_clusters = |node: &NodeId| {
                     self.nodes.get(*node).is_some_and(|entry| clusters.contains(&entry.cluster))
                 };
@@ -184,7 +184,7 @@ impl MetricSource<'_> {
             "moved-bytes" => Number::bytes(sum(|m| m.common.ledger.copied().bytes)),
             "copied" => Number::count(sum(|m| m.common.ledger.copied().keys)),
             "balance" => Number::ratio(clusters.map(|at| self.balance(at).0).max().unwrap_or(0)),
-            "spread" => Number::ratio(clusters.map(|at| self.balance(at).1).max().unwrap_or(0)),
+            "load-cv" => Number::ratio(clusters.map(|at| self.balance(at).1).max().unwrap_or(0)),
             "keys" => Number::count(keys()),
             "bytes" => {
                 let of = |at: usize| {
@@ -254,7 +254,7 @@ impl MetricSource<'_> {
         if nodes.is_empty() {
             return self.object_metric(keyword, name);
         }
-        if matches!(keyword, "queue" | "busy" | "disk-queue" | "card-queue") {
+        if matches!(keyword, "queue" | "busy" | "disk-queue" | "nic-queue") {
             return self.load_metric(keyword, nodes.into_iter());
         }
         let (mut keys, mut bytes, mut all) = (0, 0, 0);
@@ -293,7 +293,7 @@ impl MetricSource<'_> {
                 let queues = nodes.filter_map(|node| self.world.disk_peak_queue_len(node));
                 return queues.max().map(|peak| Number::count(peak.into()));
             }
-            "card-queue" => {
+            "nic-queue" => {
                 let queues = nodes.filter_map(|node| self.world.network().nic_peak_queue_len(node));
                 return queues.max().map(|peak| Number::count(peak.into()));
             }
@@ -322,6 +322,7 @@ impl MetricSource<'_> {
             .map(|(node, _)| NodeId(node))
     }
 
+    /// The `(keys, bytes)` stored on a node.
     fn usage(&self, cluster: usize, node: NodeId) -> (u64, u64) {
         let metrics = self.metrics.clusters().get(cluster);
         let usage = metrics.map(|metrics| metrics.common.ledger.usage(node)).unwrap_or_default();

@@ -45,7 +45,7 @@ impl Session {
         for (keyword, meaning) in scenario::keywords::metrics(scenario.labs) {
             // Available only by name: a whole cluster's share is always 100%, and every disk has a
             // queue.
-            if matches!(keyword, "share" | "disk-queue" | "card-queue") {
+            if matches!(keyword, "share" | "disk-queue" | "nic-queue") {
                 continue;
             }
             if metric_source::is_table_metric(keyword) {
@@ -166,6 +166,7 @@ impl Session {
 
     /// The range that an expectation allows for a metric, in the unit of its series.
     fn expected_range(&self, keyword: &str, subject: Option<&str>) -> Option<(f64, f64)> {
+        // Bounds are in millionths of the base unit; these two series are in MB and ms.
         let scale = match keyword {
             "moved-bytes" => 1e12,
             "latency" => 1e3,

@@ -51,7 +51,7 @@ pub use column::{ColumnGroupView, ColumnLayoutView, QueryCostView};
 pub use edit::with_seed;
 pub use fact::*;
 pub use history::fact::{HistoryBarView, MAX_HISTORY_BARS, OperationHistoryView};
-pub use history::file_check::{HistoryFileCheck, format_names as history_kinds};
+pub use history::file_check::{HistoryFileCheck, format_names as history_format_names};
 pub use key_cache::Progress;
 pub use key_lookup::KeyLookupView;
 pub use key_source::MAX_FILE_KEYS;
@@ -60,8 +60,7 @@ pub use run::Truncation;
 pub use shardlab_base::text::{ReferenceEntry, ReferenceSection, csv, quote_if_needed, quoted};
 pub use shardlab_base::{Duration, ExecutionBudget, MessageClass, NodeId, Time};
 pub use shardlab_ids::{
-    DecodedField as IdPart, DecodedId as IdReading, IdDecodeError as IdUnreadable,
-    IdScheme as IdKind, civil::format_timestamp as moment_of, decode as decode_id,
+    DecodedField, DecodedId, IdDecodeError, IdScheme, civil::format_timestamp, decode as decode_id,
 };
 pub use shardlab_placement::shard_key;
 
@@ -88,6 +87,7 @@ pub struct Session {
     revision: u64,
     undo_stack: Vec<String>,
     redo_stack: Vec<String>,
+    /// Saved variants of the scenario, as `(name, source)`.
     branches: Vec<(String, String)>,
     /// Chart data, derived lazily from the trace.
     time_series: TimeSeries,
@@ -248,7 +248,7 @@ impl Session {
         snapshot::message_paths(&self.view)
     }
 
-    /// Indexes of the clusters of lab `P`.
+    /// Indexes of the clusters of lab `L`.
     #[must_use]
     pub fn clusters_of<P: Lab>(&self) -> Vec<usize> {
         let scenario = &self.script.scenario;
@@ -257,13 +257,13 @@ impl Session {
             .collect()
     }
 
-    /// One cluster at the playback position, typed as lab `P`.
+    /// One cluster at the playback position, typed as lab `L`.
     #[must_use]
     pub fn site<P: Lab>(&self, cluster: usize) -> ClusterView<'_, P> {
         ClusterView::new(&self.view.world, &self.view.nodes, cluster)
     }
 
-    /// The clusters of lab `P` with their metrics, at the playback position.
+    /// The clusters of lab `L` with their metrics, at the playback position.
     pub fn views<P: Lab>(&self) -> impl Iterator<Item = LabView<'_, P>> {
         self.views_of(&self.view)
     }
@@ -287,7 +287,7 @@ impl Session {
         })
     }
 
-    /// The clusters of lab `P` at the playback position.
+    /// The clusters of lab `L` at the playback position.
     pub fn sites<P: Lab>(&self) -> impl Iterator<Item = ClusterView<'_, P>> {
         let (world, nodes) = (&self.view.world, &self.view.nodes);
         self.clusters_of::<P>()

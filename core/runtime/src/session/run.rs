@@ -79,11 +79,12 @@ impl Truncation {
         let (events, at) = (self.events, Duration(self.at.0));
         match self.by_work {
             true => format!(
-                "The run was cut at {at}, after {events} events: a placement analysis takes no more \
-                 than {MAX_PLACEMENT_COST} steps in all."
+                "The run was truncated at {at}, after {events} events: placement analyses are \
+                 limited to {MAX_PLACEMENT_COST} steps in total."
             ),
             false => format!(
-                "The run was cut at {events} events, at {at}: a run has no more than {EVENTS_MAX}."
+                "The run was truncated at {at}, after {events} events: the limit is {EVENTS_MAX} \
+                 events."
             ),
         }
     }
@@ -441,8 +442,8 @@ impl Run {
         }
     }
 
-    /// Feeds `out[*at]` to metrics, monitors and triggers, and advances `at`. Triggered statements
-    /// append to `out` and increment `cascade`.
+    /// Feeds `out[*cursor]` to metrics, monitors and triggers, and advances `cursor`. Triggered
+    /// statements append to `out` and increment `cascade_len`.
     #[inline]
     pub(super) fn observe_event(
         &mut self,
@@ -499,7 +500,7 @@ impl Run {
         }
     }
 
-    /// Updates expectations and fires triggers for `out[at]`.
+    /// Updates expectations and fires triggers for `out[index]`.
     #[inline(never)]
     fn check_and_trigger(
         &mut self,
@@ -526,7 +527,7 @@ impl Run {
             false => self.fire_triggers(script, event.at, trigger(event)),
         };
         if violated {
-            fired.extend(self.fire_triggers(script, event.at, Some(("broken", node))));
+            fired.extend(self.fire_triggers(script, event.at, Some(("violated", node))));
         }
         if has_changed {
             self.check_expectations(script, now, seq);

@@ -163,8 +163,8 @@ impl Shrinker {
         };
         let lines = self.best.iter().enumerate();
         let candidates =
-            lines.filter(|(at, line)| !is_preserved(line) && !self.recoveries.contains_key(at));
-        candidates.map(|(at, _)| at).collect()
+            lines.filter(|(index, line)| !is_preserved(line) && !self.recoveries.contains_key(index));
+        candidates.map(|(index, _)| index).collect()
     }
 
     fn remove(&mut self, size: usize, from: usize, removed_any: bool) {
@@ -270,7 +270,7 @@ impl Shrinker {
         // Reject candidates with errors or new warnings.
         let first = self.failure.clone();
         let known = |message: &String| {
-            first.as_ref().is_none_or(|first| first.diagnostics.contains(message))
+            first.as_ref().is_none_or(|signature| signature.diagnostics.contains(message))
         };
         let mut diagnostics = session.diagnostics().into_iter();
         if diagnostics.any(|diagnostic| !diagnostic.is_warning || !known(&diagnostic.message)) {

@@ -142,8 +142,9 @@ fn nodes(run: &Run, maps: &[Option<PlacementView>]) -> Vec<NodeSnapshot> {
 /// Labels for a node's hardware faults. `cost` is its per-message cost and `peer_cost` the lowest
 /// in its cluster.
 fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<String> {
+    // Slowdown factors are in hundredths: 100 is normal speed.
     let relative_cost = cost.saturating_mul(100).checked_div(peer_cost).unwrap_or(0).max(100);
-    let costly = (cost > 0 && peer_cost == 0).then(|| format!("{} a message", Duration(cost)));
+    let costly = (cost > 0 && peer_cost == 0).then(|| format!("{} per message", Duration(cost)));
     let disk = run.world.disk(node);
     let slow = u64::from(run.world.slowdown(node)).saturating_mul(relative_cost) / 100;
     let write_error = run.world.last_write_error(node).map(|why| match why {
@@ -158,7 +159,7 @@ fn fault_labels(run: &Run, node: NodeId, cost: u64, peer_cost: u64) -> Vec<Strin
     };
     let links = format_factor(run.world.network().slowdown(node).into(), "links slow");
     let slow = format_factor(slow, "slow");
-    let lies = disk.durability_lag.is_some().then(|| String::from("disk lies"));
+    let lies = disk.durability_lag.is_some().then(|| String::from("fsync lies"));
     let fails =
         (disk.failure_ppm > 0 && write_error.is_none()).then(|| String::from("disk errors"));
     [write_error, lies, fails, costly, slow, links].into_iter().flatten().collect()
@@ -178,9 +179,9 @@ fn state(run: &Run, node: NodeId) -> Vec<(String, String)> {
     let on_disk = run.world.config(node).and_then(|config| config.describe_disk(durable));
     let used = run.world.disk(node).capacity.map(|size| {
         let used = Process::disk_bytes(durable);
-        (String::from("Its disk"), format!("{used} B of {size} B are taken"))
+        (String::from("Disk usage"), format!("{used} B of {size} B"))
     });
-    on_disk.map(|text| (String::from("On its disk"), text)).into_iter().chain(used).collect()
+    on_disk.map(|text| (String::from("On disk"), text)).into_iter().chain(used).collect()
 }
 
 fn in_flight_views(run: &Run) -> (Vec<InFlightMessageView>, u32) {

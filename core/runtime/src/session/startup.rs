@@ -63,6 +63,7 @@ pub fn estimated_work(scenario: &Scenario) -> u64 {
                     LoadSource::Pattern(_) | LoadSource::File { .. } => u64::from(load.count),
                 })
                 .sum();
+            // Each replica is created, stored and counted: three passes.
             keys * (lookup_cost(cluster)
                 + 3 * COST_PER_ITEM
                     * u64::from(cluster.kind.capabilities().preloaded_replicas(&cluster.common)))

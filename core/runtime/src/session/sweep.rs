@@ -14,6 +14,7 @@ use shardlab_base::text::quantity::quantity;
 #[derive(Clone, Debug)]
 pub struct ParameterSweep {
     labs: Registry,
+    /// The variants, as `(parameter value, source)`.
     scenarios: Vec<(String, String)>,
     next: usize,
     running: Option<Session>,

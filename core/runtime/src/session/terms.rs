@@ -14,6 +14,7 @@ struct Term {
     cluster: usize,
     term: u32,
     leader: NodeId,
+    /// Sequence number and time of the election; `ended` has the same form.
     began: (u32, Time),
     ended: Option<(u32, Time)>,
 }

@@ -178,8 +178,8 @@ impl ClusterLatency {
 const TIMEOUT_MARGIN_DIVISOR: u64 = 8;
 
 impl Session {
-    /// Whether the scenario is mainly a comparison: it has a sweep, a metrics-first lab, or several
-    /// measured clusters that outnumber its captions.
+    /// Whether the scenario is mainly a comparison: it has a sweep, a lab that leads with metrics,
+    /// or several clusters under traffic or placement analysis that outnumber its captions.
     #[must_use]
     pub fn is_comparison(&self) -> bool {
         let scenario = &self.script.scenario;
@@ -222,7 +222,7 @@ impl Session {
             bucket_width: Duration(self.time_series.bucket_micros),
             percentiles: padded(it.buckets.iter().map(percentiles).collect(), complete_buckets),
             completed: padded(
-                it.buckets.iter().map(|it| it.total() as u32).collect(),
+                it.buckets.iter().map(|bucket| bucket.total() as u32).collect(),
                 complete_buckets,
             ),
             failed: padded(it.failed.clone(), complete_buckets),

@@ -364,20 +364,20 @@ impl Timeline {
     pub fn lanes(&self) -> TimelineLanes {
         let buckets = crate::metric::series::SERIES_BUCKETS as usize;
         let mut operations = alloc::vec![OperationBar::default(); buckets];
-        let mut stretch = Duration::ZERO;
+        let mut bucket_width = Duration::ZERO;
         let mut notes = self.markers.notes.clone();
         for (cluster, metrics) in self.frontier.metrics.clusters().iter().enumerate() {
             let name = self.frontier.nodes.cluster_name(cluster);
-            for Alert { at, text, is_resolved: is_over } in metrics.lab.alerts(self.frontier.now())
+            for Alert { at, text, is_resolved } in metrics.lab.alerts(self.frontier.now())
             {
                 let text = if name.is_empty() { text } else { alloc::format!("{name}: {text}") };
                 let index = notes.partition_point(|marker| marker.at <= at);
-                notes.insert(index, MarkerView { at, seq: None, text, is_recovery: is_over });
+                notes.insert(index, MarkerView { at, seq: None, text, is_recovery: is_resolved });
             }
-            stretch = metrics.common.series.bucket_width();
-            for (bar, stretch) in operations.iter_mut().zip(metrics.common.series.buckets()) {
-                bar.succeeded += stretch.succeeded;
-                bar.failed += stretch.failed;
+            bucket_width = metrics.common.series.bucket_width();
+            for (bar, bucket) in operations.iter_mut().zip(metrics.common.series.buckets()) {
+                bar.succeeded += bucket.succeeded;
+                bar.failed += bucket.failed;
             }
         }
         TimelineLanes {
@@ -386,7 +386,7 @@ impl Timeline {
             captions: self.markers.captions.clone(),
             terms: self.markers.terms.to_views(&self.frontier.nodes),
             operations,
-            bucket_width: stretch,
+            bucket_width,
             verdicts: Vec::new(),
         }
     }
@@ -438,8 +438,7 @@ impl Markers {
                 TimelineMarker::Hidden => true,
                 TimelineMarker::Plain
                 | TimelineMarker::WithNode
-                | TimelineMarker::Rejected
-                | TimelineMarker::PrefixOnly => false,
+                | TimelineMarker::Rejected => false,
                 TimelineMarker::IfWasLeader => !lost_leadership,
             },
             SimEventKind::Sent { .. }
@@ -456,26 +455,19 @@ impl Markers {
         let view = event_view(event, &run.nodes);
         let text = match view.lane {
             TimelineLane::Fault if event.node != NodeId::WORLD => {
-                match view.text.strip_prefix("its ") {
-                    Some(rest) => alloc::format!("{}'s {rest}", view.node_name),
-                    None => alloc::format!("{} {}", view.node_name, view.text),
-                }
+                alloc::format!("{} {}", view.node_name, view.text)
             }
             TimelineLane::Fault => self.links_at(event.seq).map_or(view.text, String::from),
             TimelineLane::Protocol | TimelineLane::Operation | TimelineLane::Network => {
                 match &event.kind {
                     SimEventKind::Traced(note) => match note.mark() {
-                        TimelineMarker::PrefixOnly => {
-                            let head = view.text.split(':').next();
-                            head.map(String::from).unwrap_or_default()
-                        }
                         TimelineMarker::WithNode
                         | TimelineMarker::Rejected
                         | TimelineMarker::IfWasLeader => {
-                            let no_more = if lost_leadership { "leads no more: " } else { "" };
+                            let no_more = if lost_leadership { "steps down: " } else { "" };
                             alloc::format!("{} {no_more}{}", view.node_name, view.text)
                         }
-                        TimelineMarker::Hidden | TimelineMarker::Plain => view.text,
+                        TimelineMarker::Hidden | TimelineMarker::Plain => note.describe(&run.nodes).marker_label.unwrap_or(view.text),
                     },
                     _ => view.text,
                 }
@@ -484,8 +476,8 @@ impl Markers {
         let mends = match event.kind {
             SimEventKind::Fault(Fault::Started | Fault::Resumed | Fault::Healed) => true,
             SimEventKind::Fault(
-                Fault::NodeCost { before: was, after: is } | Fault::Disk { before: was, after: is },
-            ) => is.0 < was.0,
+                Fault::NodeCost { before, after } | Fault::Disk { before, after },
+            ) => after.0 < before.0,
             SimEventKind::Fault(Fault::Network { rule }) => {
                 let as_before =
                     shardlab_sim::LinkChange { slowdown: Some(100), ..Default::default() };

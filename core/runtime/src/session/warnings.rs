@@ -15,7 +15,7 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
-use shardlab_sim::MessageFault;
+use shardlab_sim::{MessageFault, SimEventKind};
 
 const MAX_WARNINGS: usize = 100;
 
@@ -66,7 +66,8 @@ impl Session {
                 if number.is_some_and(|it| it.unit == DisplayUnit::Share) && bound >= 2_000_000 {
                     let (word, bound) = (&metric.keyword, bound / 1_000_000);
                     let message =
-                        format!("{word} is a share: {bound} means {bound}00%. Write {bound}%.");
+                        format!("`{word}` is a fraction, so {bound} means {bound}00%; did you \
+                         mean `{bound}%`?");
                     push_warning(
                         warnings,
                         (expectation.span, self.line_of(expectation.span)),
@@ -85,7 +86,7 @@ impl Session {
             };
             let word = &metric.keyword;
             let message = format!(
-                "{word} is {what} and no share: 100% means 1 here. Write a number without %."
+                "`{word}` is {what}, not a fraction, so 100% means 1; write the bound without `%`"
             );
             push_warning(warnings, (expectation.span, self.line_of(expectation.span)), message);
         }
@@ -119,8 +120,8 @@ impl Session {
             let from_nemesis = nemeses.contains(&line);
             let reason = no_op_reason(&statement.command, from_nemesis);
             let message = match from_nemesis {
-                true => format!("\"{word}\" changed nothing in this run: {reason}."),
-                false => format!("This changed nothing: {reason}."),
+                true => format!("nemesis fault `{word}` had no effect in this run: {reason}"),
+                false => format!("statement had no effect: {reason}"),
             };
             warn(warnings, statement, message);
         }
@@ -131,8 +132,8 @@ impl Session {
         all.filter(|it| matches!(it.command, Command::Nemesis(_))).map(|it| it.line).collect()
     }
 
-    /// A rejection carries no source line. Attributes it to the command of the last second whose
-    /// names it quotes, or else to the latest command.
+    /// A rejection carries no source line. Attributes it to the statement of the last second that
+    /// shares the most node and group names with the rejected command, or else to the latest one.
     fn warn_rejected(&self, warnings: &mut Vec<Diagnostic>) {
         let rejections = self.timeline.rejections();
         if rejections.is_empty() {
@@ -143,14 +144,18 @@ impl Session {
         let is_explicit =
             |issued: &&IssuedCommand<'_>| !generated_lines.contains(&issued.statement.line);
         let commands = self.issued_commands();
+        let nodes = &self.timeline.frontier().nodes;
+        let mut reported = Vec::new();
         for rejection in rejections {
             let event = rejection.seq.and_then(|seq| self.timeline.trace().get(seq));
-            let node = event.and_then(|event| self.timeline.frontier().nodes.get(event.node));
+            let Some(event) = event else { continue };
+            let SimEventKind::Traced(traced) = &event.kind else { continue };
+            let (node, description) = (nodes.get(event.node), traced.describe(nodes));
             let is_candidate = |issued: &&IssuedCommand<'_>| {
                 node.is_none_or(|node| node.cluster == issued.cluster)
                     && self.last_executed_at(issued.statement, rejection.at).is_some()
             };
-            let quoted = rejection.text.split('"').nth(1).unwrap_or_default();
+            let command = description.rejected_command.unwrap_or_default();
             let last = commands.iter().filter(is_candidate).max_by_key(
                 |IssuedCommand { statement, .. }| {
                     let at = self.last_executed_at(statement, rejection.at);
@@ -160,20 +165,15 @@ impl Session {
                         self.text.get(statement.span.0 as usize..statement.span.1 as usize);
                     let words = source.filter(|_| is_fresh).unwrap_or_default().split_whitespace();
                     let names = words.filter(|word| word.ends_with(|it: char| it.is_ascii_digit()));
-                    (names.filter(|word| quoted.split(' ').any(|it| it == *word)).count(), at)
+                    (names.filter(|word| command.split(' ').any(|it| it == *word)).count(), at)
                 },
             );
-            // Drop the node name, since several nodes may reject the same command.
-            let reason = rejection.text.split_once(' ').map_or("", |(_, reason)| reason);
-            let already_reported = |line: u32| {
-                warnings
-                    .iter()
-                    .any(|it| it.line == line && !reason.is_empty() && it.message.contains(reason))
-            };
-            if let Some(issued) = last.filter(is_explicit)
-                && !already_reported(issued.statement.line)
-            {
-                warn(warnings, issued.statement, format!("It was refused: {}.", rejection.text));
+            let Some(issued) = last.filter(is_explicit) else { continue };
+            // Several nodes may reject the same command for the same reason.
+            let line_and_reason = (issued.statement.line, description.text);
+            if !reported.contains(&line_and_reason) {
+                reported.push(line_and_reason);
+                warn(warnings, issued.statement, format!("command failed: {}", rejection.text));
             }
         }
     }
@@ -209,7 +209,7 @@ impl Session {
                 warn(
                     warnings,
                     issued.statement,
-                    format!("It has not come about by the end of the run: {prefix}{reason}."),
+                    format!("command did not complete by the end of the run: {prefix}{reason}"),
                 );
             }
         }
@@ -275,7 +275,7 @@ impl Session {
         commands
     }
 
-    /// The statement's last execution time up to `upto`. Fired triggers report zero, because their
+    /// The statement's last execution time up to `cutoff`. Fired triggers report zero, because their
     /// time is not recorded.
     fn last_executed_at(&self, statement: &Statement, upto: Time) -> Option<Time> {
         match &statement.when {
@@ -347,7 +347,7 @@ fn push_warning(
 /// reported.
 fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> {
     Some(match command {
-        Command::Intercept { .. } if from_nemesis => "double",
+        Command::Intercept { .. } if from_nemesis => "replay",
         Command::Intercept { action, .. } => match action {
             MessageFault::Drop => "drop",
             MessageFault::Delay(_) => "delay",
@@ -363,7 +363,7 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
         Command::Split(..) => "split",
         Command::Merge(..) => "merge",
         Command::Move(..) => "move",
-        Command::StopTraffic(_) => "quiet",
+        Command::StopTraffic(_) => "stop-traffic",
         Command::Lab(it) => it.keyword,
         Command::Heal if !from_nemesis => "heal",
         // These are checked statically or always emit an event.
@@ -393,47 +393,48 @@ fn no_op_keyword(command: &Command, from_nemesis: bool) -> Option<&'static str> 
 fn no_op_reason(command: &Command, from_nemesis: bool) -> String {
     let targets_message = matches!(command, Command::Intercept { .. } | Command::Mutate { .. });
     if !targets_message && referenced_names(command).any(|name| leader_of(name).is_some()) {
-        return String::from("nobody led when it came");
+        return String::from("there was no leader at that time");
     }
     String::from(match command {
         Command::Intercept { .. } if from_nemesis => {
-            "it met no message on any of the links that it drew, whenever it came"
+            "no message was in flight on any of the chosen links"
         }
         Command::Intercept { from, to, number, .. } => return no_message_reason(from, to, *number),
         Command::Mutate { from, to, number, .. } => {
-            return format!("{}, or it says no such thing", no_message_reason(from, to, *number));
+            return format!("{}, or the message has no such field", no_message_reason(from, to, *number));
         }
-        Command::Crash(_) => "the node was off already, or had not joined yet",
-        Command::Pause(_) => "who was to stand still did not run",
-        Command::Resume(_) => "who was to go on did not stand still",
-        Command::Corrupt(_) => "there was nothing on the disk to damage",
-        Command::Heal => "the network was whole already",
+        Command::Crash(_) => "the node was already down or had not joined yet",
+        Command::Pause(_) => "the node was not running",
+        Command::Resume(_) => "the node was not paused",
+        Command::Corrupt(_) => "the disk had no data to corrupt",
+        Command::Heal => "the network was not partitioned",
         Command::Lab(it) => match &it.command.referenced_nodes().0[..] {
-            [] => "who was told to was off, or understands no such order",
+            [] => "the target node was down or does not support the command",
             names => {
                 let names = names.join(" ");
                 return format!(
-                    "nobody who could do it ran, or not all of these were there when it came: {names}"
+                    "no node that could execute it was running, or some of these did not exist \
+                     yet: {names}"
                 );
             }
         },
-        Command::Leave(_) => "who was to leave was not there yet, or nobody can leave",
-        Command::Split(..) | Command::Merge(..) => "who keeps the table was off",
+        Command::Leave(_) => "the node had not joined yet, or the cluster does not support leaving",
+        Command::Split(..) | Command::Merge(..) => "the controller was down",
         Command::Move(_, _, to) => {
-            return format!("{to} was not there yet, or who keeps the table was off");
+            return format!("{to} had not joined yet, or the controller was down");
         }
         Command::Join(..) | Command::AddLearner(_) => {
-            "who was to join has been here before, or nobody can join"
+            "the node had already joined, or the cluster does not support joining"
         }
-        _ => "there was nothing to change when it came",
+        _ => "there was nothing to change at that time",
     })
 }
 
 fn no_message_reason(from: &str, to: &str, number: u32) -> String {
     match number {
-        0 | 1 => format!("it met no message, as none was on its way from {from} to {to}"),
+        0 | 1 => format!("no message was in flight from {from} to {to}"),
         _ => format!(
-            "it met no message, as fewer than {number} were on their way from {from} to {to}"
+            "fewer than {number} messages were in flight from {from} to {to}"
         ),
     }
 }

@@ -9,6 +9,7 @@ use alloc::boxed::Box;
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
 use shardlab_base::machine::{Input, Machine};
+use shardlab_base::time::MAX_COMPUTED_MICROS;
 use shardlab_base::{Duration, NodeId, Time};
 
 /// Overrides for a node's costs; `None` keeps the current value.
@@ -38,6 +39,7 @@ pub struct CpuLoad {
 #[derive(Clone, Debug)]
 struct QueuedMessage<M: Machine> {
     from: NodeId,
+    /// Sequence number of the send event.
     sent: u32,
     message: M::Message,
 }
@@ -81,7 +83,7 @@ impl<M: Machine> CpuQueue<M> {
     fn cost(&self, message: &M::Message) -> Duration {
         let entries = u128::from(M::message_entries(message));
         let total = u128::from(self.message.0) + u128::from(self.entry.0) * entries;
-        Duration(total.min(1 << 60) as u64)
+        Duration(total.min(MAX_COMPUTED_MICROS) as u64)
     }
 
     /// Ends the current service interval.
@@ -135,8 +137,8 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Score for a one-entry message. The constant makes a slowdown visible even without a CPU
-    /// cost.
+    /// Degradation score (higher is worse) based on the cost of a one-entry message. The extra
+    /// 100 µs makes a slowdown count even if the node has no CPU cost.
     fn severity(&self, node: NodeId) -> Unhashed {
         let slot = &self.nodes[node.index()];
         let cost = slot.cpu.as_deref().map_or(Duration::ZERO, |cpu| cpu.message + cpu.entry);
@@ -147,7 +149,7 @@ impl<M: Machine> World<M> {
         )
     }
 
-    /// Like `set_work`, but records no event; for initial configuration.
+    /// Like `set_costs`, but records no event; for initial configuration.
     pub fn preset_work(&mut self, node: NodeId, change: NodeCostChange) {
         if let Some(rate) = change.nic_rate {
             self.network.set_nic_rate(node, rate);

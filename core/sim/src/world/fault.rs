@@ -20,7 +20,7 @@ impl<M: Machine> World<M> {
         self.power_off(node, cause, out);
     }
 
-    /// Turns a node off because its own process stops.
+    /// Powers off a node that emitted `Effect::Halt`.
     #[cold]
     pub(super) fn halt(&mut self, node: NodeId, cause: u32, out: &mut Vec<Event<M>>) {
         let cause =
@@ -127,7 +127,7 @@ impl<M: Machine> World<M> {
         }
     }
 
-    /// Empties a node's disk. A node that runs is crashed first.
+    /// Erases a node's disk, crashing the node first if it is running.
     pub fn wipe(&mut self, node: NodeId, out: &mut Vec<Event<M>>) {
         if node.index() < self.nodes.len() {
             self.crash(node, out);
@@ -191,8 +191,8 @@ impl<M: Machine> World<M> {
     }
 
     /// Records the side names of the latest partition, for nodes added later.
-    pub fn name_partition(&mut self, remnant: &[String], right: &[String]) {
-        self.network.name_partition(remnant, right);
+    pub fn name_partition(&mut self, left: &[String], right: &[String]) {
+        self.network.name_partition(left, right);
     }
 
     /// Records the side names of the latest rule.
@@ -211,17 +211,17 @@ impl<M: Machine> World<M> {
         self.record_fault(NodeId::WORLD, Fault::Healed, out);
     }
 
-    pub fn add_rule(&mut self, add_rule: LinkRule, out: &mut Vec<Event<M>>) {
-        let add_rule = Unhashed(self.network.add_rule(add_rule));
-        self.record_fault(NodeId::WORLD, Fault::Network { rule: add_rule }, out);
+    pub fn add_rule(&mut self, rule: LinkRule, out: &mut Vec<Event<M>>) {
+        let index = Unhashed(self.network.add_rule(rule));
+        self.record_fault(NodeId::WORLD, Fault::Network { rule: index }, out);
     }
 
     pub(super) fn record_fault(
         &mut self,
         node: NodeId,
-        record_fault: Fault,
+        fault: Fault,
         out: &mut Vec<Event<M>>,
     ) -> u32 {
-        self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Fault(record_fault))
+        self.trace.write(out, self.now, node, NO_CAUSE, SimEventKind::Fault(fault))
     }
 }

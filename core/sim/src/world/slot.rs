@@ -11,6 +11,8 @@ use alloc::vec::Vec;
 use shardlab_base::machine::{Effect, Machine, RequestId, WriteError};
 use shardlab_base::{NodeId, Rng, Time};
 
+/// An entry in the event queue. `send_seq`, `set_by_seq` and `cause` identify the trace event that
+/// scheduled it.
 // The fixed layout puts the node at the same offset in every variant, making `node` branchless.
 #[derive(Clone, Debug)]
 #[repr(u32)]
@@ -44,6 +46,7 @@ pub(super) struct PendingWrite<M: Machine> {
     pub(super) deferred: Vec<Effect<M>>,
     pub(super) cause: u32,
     pub(super) bytes: u32,
+    /// With a lying fsync: the write's sequence number and the time it becomes durable.
     pub(super) delayed_sync: Option<(u32, Time)>,
     /// Decided at submission and reported at completion.
     pub(super) error: Option<WriteError>,
@@ -61,13 +64,16 @@ pub(super) struct NodeSlot<M: Machine> {
     pub(super) clock: Clock,
     pub(super) disk: Disk,
     pub(super) pending_writes: VecDeque<PendingWrite<M>>,
+    /// Acknowledged writes that are not yet durable, with their sequence numbers.
     pub(super) unsynced: VecDeque<(u32, M::Write)>,
     pub(super) writes: u32,
     /// Since the last boot.
     pub(super) completed_writes: u32,
     pub(super) tear_on_crash: bool,
+    /// Active timers with their sequence numbers. A queued timer that is not listed is stale.
     pub(super) timers: Vec<(M::Timer, u32)>,
     pub(super) timer_seq: u32,
+    /// Events that came due while the node was paused.
     pub(super) backlog: Vec<Pending<M>>,
     /// Present only if the node has a CPU cost.
     pub(super) cpu: Option<Box<CpuQueue<M>>>,
@@ -95,7 +101,7 @@ impl<M: Machine> NodeSlot<M> {
     }
 }
 
-/// The running number and the running hash of a world's events.
+/// Assigns sequence numbers to events and maintains the trace hash.
 #[derive(Clone, Debug)]
 pub(super) struct TraceWriter {
     pub(super) seq: u32,
@@ -118,7 +124,7 @@ impl TraceWriter {
         seq
     }
 
-    /// Records a send. The hash covers the full message even if the stored copy is abridged.
+    /// Records a send. The hash covers the full message even if the stored copy is a summary.
     #[inline]
     pub(super) fn write_sent<M: Machine>(
         &mut self,

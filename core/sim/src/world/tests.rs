@@ -223,7 +223,7 @@ fn a_node_with_a_cost_takes_one_message_after_the_other() {
     run(&mut world, Time(1_000_000), &mut out);
     let times = deliveries(&out);
     assert!((90..=100).contains(&times.len()), "{}", times.len());
-    assert!(times.windows(2).all(|pair| pair[1].since(pair[0]) >= Duration::millis(10)));
+    assert!(times.windows(2).all(|window| window[1].since(window[0]) >= Duration::millis(10)));
     let load = world.load(NodeId(1)).unwrap_or_default();
     assert!(
         load.busy_time > Duration::millis(950) && load.busy_time <= Duration::seconds(1),
@@ -250,7 +250,7 @@ fn a_slow_node_works_longer_on_each_message_until_it_is_no_longer_slow() {
     run(&mut world, Time(1_000_000), &mut out);
     let times = deliveries(&out);
     assert!((40..=50).contains(&times.len()), "{}", times.len());
-    assert!(times.windows(2).all(|pair| pair[1].since(pair[0]) >= Duration::millis(20)));
+    assert!(times.windows(2).all(|window| window[1].since(window[0]) >= Duration::millis(20)));
     out.clear();
     world.set_work(NodeId(1), pace(100), &mut out);
     run(&mut world, Time(1_500_000), &mut out);
@@ -274,7 +274,7 @@ fn crash_clears_cpu_queue() {
     assert_eq!(load.queue, 0);
     run(&mut world, Time(500_000), &mut out);
     let idle = world.load(NodeId(1)).unwrap_or_default();
-    assert_eq!(idle.busy_time, load.busy_time, "who is off does not work");
+    assert_eq!(idle.busy_time, load.busy_time, "a crashed node must not accumulate CPU time");
     world.start(NodeId(1), &mut out);
     out.clear();
     run(&mut world, Time(1_000_000), &mut out);

@@ -1,6 +1,6 @@
 //! Binds the targets of UPDATE and DELETE, RETURNING, and ON CONFLICT DO UPDATE.
 
-use super::expression::CallCollector;
+use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::{check_unique_aliases, inner_join};
 use super::scope::{ColumnVisibility, ScopeRelation};
 use super::{Binder, Scope};
@@ -8,7 +8,7 @@ use crate::catalog::Table;
 use crate::dialect::Dialect;
 use crate::error::{Span, SqlResult};
 use crate::parse::ast::{Expr, Ident, SelectItem, TableWithJoins};
-use crate::plan::{ColumnId, ColumnInfo, Expr as Planned, LogicalOp, LogicalPlan, PlanExpr};
+use crate::plan::{ColumnId, ColumnInfo, Expr as BoundExpr, LogicalOp, LogicalPlan, PlanExpr};
 use crate::value::Row;
 use alloc::borrow::Cow;
 use alloc::rc::Rc;
@@ -32,7 +32,7 @@ impl RowProjection {
     /// Plans the projection over `rows`.
     #[must_use]
     pub fn plan(&self, rows: &[Row]) -> LogicalPlan {
-        let row = |row: &Row| row.iter().map(|value| Planned::Literal(value.clone())).collect();
+        let row = |row: &Row| row.iter().map(|value| BoundExpr::Literal(value.clone())).collect();
         let rows = rows.iter().map(row).collect();
         let input =
             LogicalPlan { operation: LogicalOp::Values(rows), columns: self.input_columns.clone() };
@@ -48,7 +48,7 @@ impl RowProjection {
     ) -> Self {
         let mut columns = Vec::with_capacity(exprs.len());
         for (expr, name) in exprs.iter().zip(&names) {
-            columns.push(if let Planned::Column(id) = expr {
+            columns.push(if let BoundExpr::Column(id) = expr {
                 *id
             } else {
                 column_info.push(ColumnInfo { name: name.clone(), data_type: None, source: None });
@@ -88,7 +88,7 @@ impl Binder<'_> {
         if items.is_empty() {
             return Ok(None);
         }
-        let mut calls = CallCollector::forbidden("in RETURNING");
+        let mut calls = CallCollector::forbidden(ScalarContext::Returning);
         let (outputs, names) =
             self.bind_select_items(items, scope, None, &mut calls, Span::default())?;
         let exprs = outputs.into_iter().map(|(expr, _)| expr).collect();
@@ -126,14 +126,14 @@ impl Binder<'_> {
         input_columns.append(&mut excluded_columns);
         let mut exprs = Vec::with_capacity(assignments.len() + 1);
         for expr in assignments {
-            let calls = &mut CallCollector::forbidden("in DO UPDATE");
+            let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
             exprs.push(self.bind_expr(expr, &scope, None, calls)?);
         }
         if let Some(filter) = filter {
-            let calls = &mut CallCollector::forbidden("in DO UPDATE");
+            let calls = &mut CallCollector::forbidden(ScalarContext::DoUpdate);
             let condition = self.bind_expr(filter, &scope, None, calls)?;
             self.require_boolean(&condition, filter.span)?;
-            exprs.push(Planned::IsTruth(condition.into(), true, false));
+            exprs.push(BoundExpr::IsTruth(condition.into(), true, false));
         }
         let names = vec![String::new(); exprs.len()];
         Ok(RowProjection::new(self.columns, input_columns, exprs, names))

@@ -1,6 +1,7 @@
 //! Binds scalar expressions and aggregate calls.
 
 use super::{Binder, CteScope, Scope, row_comparison};
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
@@ -19,11 +20,45 @@ use alloc::vec::Vec;
 use core::mem::{Discriminant, discriminant};
 use shardlab_base::text::nearest;
 
+/// A context in which aggregates and window functions are not allowed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ScalarContext {
+    Where,
+    JoinCondition,
+    FromFunction,
+    GroupBy,
+    Values,
+    Returning,
+    DoUpdate,
+    AggregateArgument,
+    Other,
+}
+
+impl ScalarContext {
+    /// The error for an aggregate call in this context.
+    fn aggregate_error(self, span: Span) -> SqlError {
+        let error = |message: &str| SqlError::at(SqlState::GroupingError, span, message);
+        let clause = match self {
+            Self::Where => "WHERE",
+            Self::JoinCondition => "JOIN conditions",
+            Self::FromFunction => "functions in FROM",
+            Self::GroupBy => "GROUP BY",
+            Self::Values => "VALUES",
+            Self::Returning => "RETURNING",
+            Self::DoUpdate => "DO UPDATE",
+            Self::Other => "this context",
+            Self::AggregateArgument => return error("aggregate function calls cannot be nested"),
+        };
+        let error = error(&format!("aggregate functions are not allowed in {clause}"));
+        if self == Self::Where { error.hint("use HAVING to filter on an aggregate") } else { error }
+    }
+}
+
 /// Collects the aggregate and window calls found while binding a clause.
 #[derive(Debug)]
 pub(super) struct CallCollector {
-    /// If aggregates are forbidden, the location for the error message, such as "in WHERE".
-    forbidden_in: Option<&'static str>,
+    /// `None` where aggregates are allowed.
+    forbidden_in: Option<ScalarContext>,
     /// Each call with its output column.
     pub(super) aggregates: Vec<(AggregateCall, ColumnId)>,
     /// `None` where window functions are forbidden.
@@ -42,9 +77,9 @@ impl CallCollector {
         }
     }
 
-    pub(super) fn forbidden(clause: &'static str) -> Self {
+    pub(super) fn forbidden(context: ScalarContext) -> Self {
         Self {
-            forbidden_in: Some(clause),
+            forbidden_in: Some(context),
             aggregates: Vec::new(),
             windows: None,
             named_windows: Vec::new(),
@@ -121,11 +156,11 @@ impl Binder<'_> {
                 self.coerce_comparison(&mut value, &mut high, span)?;
                 Ok(Expr::Between((value, low, high).into(), *negated))
             }
-            ExprKind::Row(_) => Err(SqlError::at(span, "several values can only be compared here")
-                .hint("with as many others: (a, b) = (1, 2)")),
-            ExprKind::Default => Err(SqlError::at(
+            ExprKind::Row(_) => Err(SqlError::at(SqlState::FeatureNotSupported, span, "row constructors are only supported in comparisons")
+                .hint("for example, (a, b) = (1, 2)")),
+            ExprKind::Default => Err(SqlError::at(SqlState::SyntaxError,
                 span,
-                "DEFAULT stands alone, in VALUES of an INSERT or behind SET",
+                "DEFAULT is not allowed in this context",
             )),
             ExprKind::InList(it, list, negated) if matches!(it.kind, ExprKind::Row(_)) => {
                 let operands = row_comparison::expand_in_list(it, list, *negated, span)?;
@@ -134,10 +169,10 @@ impl Binder<'_> {
             ExprKind::InList(it, list, negated) => {
                 let mut value = self.bind_boxed(it, scope, ctes, calls)?;
                 let mut members = Vec::with_capacity(list.len());
-                for lhs in list {
-                    let mut lhs = self.bind_expr(lhs, scope, ctes, calls)?;
-                    self.coerce_comparison(&mut value, &mut lhs, span)?;
-                    members.push(lhs);
+                for member in list {
+                    let mut member = self.bind_expr(member, scope, ctes, calls)?;
+                    self.coerce_comparison(&mut value, &mut member, span)?;
+                    members.push(member);
                 }
                 Ok(Expr::In(value, members, *negated))
             }
@@ -160,8 +195,8 @@ impl Binder<'_> {
                 let escape = escape.map(|it| self.bind_expr(it, scope, ctes, calls)).transpose()?;
                 let data_type = self.infer_type(&text).filter(|it| *it != Type::Text);
                 if let (Some(data_type), false) = (data_type, self.dialect.is_sqlite()) {
-                    let message = format!("LIKE compares texts, not {}", data_type.name());
-                    return Err(SqlError::at(span, message));
+                    let message = format!("operator does not exist: {} LIKE text", data_type.name());
+                    return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
                 }
                 Ok(Expr::Like((text, pattern, escape).into(), *options))
             }
@@ -191,8 +226,8 @@ impl Binder<'_> {
     ) -> SqlResult<Box<LogicalPlan>> {
         let plan = self.bind_query(query, scope, ctes)?.plan;
         if plan.columns.len() != 1 {
-            let message = format!("a query here gives one column, not {}", plan.columns.len());
-            return Err(SqlError::at(span, message));
+            let message = format!("subquery must return only one column, found {}", plan.columns.len());
+            return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         self.resolve_unknown_types(&plan);
         Ok(push_down_filters(plan, Vec::new()).into())
@@ -209,10 +244,10 @@ impl Binder<'_> {
         self.row_comparisons += 1;
         if self.row_comparisons > limits::MAX_ROW_COMPARISONS {
             let message = format!(
-                "a statement compares rows more than {} times",
+                "statement has more than {} row comparisons",
                 limits::MAX_ROW_COMPARISONS
             );
-            return Err(SqlError::at(expanded.span, message));
+            return Err(SqlError::at(SqlState::StatementTooComplex, expanded.span, message));
         }
         self.bind_expr(expanded, scope, ctes, calls)
     }
@@ -265,8 +300,8 @@ impl Binder<'_> {
             && let (Some(lhs), Some(rhs)) = (self.infer_type(&left), self.infer_type(next))
             && ![lhs, rhs].iter().any(|it| matches!(it, Type::Text | Type::Bytes))
         {
-            let message = format!("|| joins texts, not {} and {}", lhs.name(), rhs.name());
-            return Err(SqlError::at(span, message).hint("a cast makes a text: x::text"));
+            let message = format!("operator does not exist: {} || {}", lhs.name(), rhs.name());
+            return Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint("cast one operand to text, as in x::text"));
         }
         let data_type = self.numeric_chain_type(&left, &chain).filter(|it| it.is_number());
         let data_type = data_type.unwrap_or(Type::BigInt);
@@ -293,8 +328,8 @@ impl Binder<'_> {
         self.coerce_literal(expr, data_type, span)?;
         match self.infer_type(expr) {
             Some(data_type) if !data_type.is_number() => {
-                let message = format!("{} takes numbers, not {}", op.symbol(), data_type.name());
-                Err(SqlError::at(span, message).hint("|| joins texts"))
+                let message = format!("operator {} does not exist for type {}", op.symbol(), data_type.name());
+                Err(SqlError::at(SqlState::UndefinedFunction, span, message).hint("use || to concatenate strings"))
             }
             _ => Ok(()),
         }
@@ -346,13 +381,12 @@ impl Binder<'_> {
             Function::from_name(&name.text, args, self.dialect)
         {
             if args < min_args || args > max_args || call.star {
-                let message = format!("{} takes {min_args} values, not {args}", name.text);
-                return Err(SqlError::at(span, message));
+                return Err(argument_count_error(&name.text, min_args, max_args, args, span));
             }
             if call.distinct || call.filter.is_some() {
                 let message =
-                    format!("{} looks at one row, so it takes no DISTINCT or FILTER", name.text);
-                return Err(SqlError::at(span, message));
+                    format!("DISTINCT or FILTER specified, but {} is not an aggregate function", name.text);
+                return Err(SqlError::at(SqlState::WrongObjectType, span, message));
             }
             let mut args = Vec::with_capacity(args);
             for argument in &call.arguments {
@@ -376,11 +410,11 @@ impl Binder<'_> {
                     if self.infer_type(number) == Some(Type::Real) && !self.dialect.is_sqlite() =>
                 {
                     let message = format!(
-                        "{} takes a number of digits for NUMERIC alone, not for DOUBLE PRECISION",
+                        "function {}(double precision, integer) does not exist",
                         name.text
                     );
-                    return Err(SqlError::at(span, message)
-                        .hint(format!("a cast makes it exact: {}(x::numeric, 2)", name.text)));
+                    return Err(SqlError::at(SqlState::UndefinedFunction, span, message)
+                        .hint(format!("cast the argument, as in {}(x::numeric, 2)", name.text)));
                 }
                 _ => {}
             }
@@ -390,17 +424,14 @@ impl Binder<'_> {
         }
         let Some(function) = Aggregate::from_name(&name.text, self.dialect) else {
             if WindowFunction::from_name(&name.text).is_some() {
-                let message = format!("{} needs OVER (…): the rows that it looks at", name.text);
-                return Err(SqlError::at(span, message));
+                let message = format!("window function {} requires an OVER clause", name.text);
+                return Err(SqlError::at(SqlState::WrongObjectType, span, message));
             }
-            let error = SqlError::at(name.span, format!("there is no function {}", name.text));
+            let error = SqlError::at(SqlState::UndefinedFunction, name.span, format!("function {} does not exist", name.text));
             return Err(error.with_suggestion(nearest(&name.text, Function::names())));
         };
-        if let Some(clause) = calls.forbidden_in {
-            let message = format!("{} looks at many rows, so it cannot stand {clause}", name.text);
-            let error = SqlError::at(span, message);
-            let is_where = clause == "in WHERE";
-            return Err(if is_where { error.hint("HAVING can ask for it") } else { error });
+        if let Some(context) = calls.forbidden_in {
+            return Err(context.aggregate_error(span));
         }
         self.bind_aggregate(function, call, span, scope, ctes, calls)
     }
@@ -421,13 +452,12 @@ impl Binder<'_> {
         if !is_count_star
             && (call.star || call.arguments.is_empty() || call.arguments.len() > max_args)
         {
-            let message = format!("{name} takes one value, not {}", call.arguments.len());
-            return Err(SqlError::at(span, message));
+            return Err(argument_count_error(name, 1, max_args, call.arguments.len(), span));
         }
         if call.distinct && call.arguments.len() == 2 && self.dialect.is_sqlite() {
-            return Err(SqlError::at(span, "with DISTINCT there is only one value"));
+            return Err(SqlError::at(SqlState::SyntaxError, span, "DISTINCT aggregates must have exactly one argument"));
         }
-        let mut inner = CallCollector::forbidden("within another one");
+        let mut inner = CallCollector::forbidden(ScalarContext::AggregateArgument);
         let mut args = Vec::new();
         for argument in call.arguments.iter().chain(&call.filter) {
             args.push(self.bind_expr(argument, scope, ctes, &mut inner)?);
@@ -435,8 +465,8 @@ impl Binder<'_> {
         let mut referenced = ColumnSet::default();
         args.iter().for_each(|it| referenced.add_expr(it));
         if !self.dialect.is_sqlite() && scope.has_only_outer_references(&referenced) {
-            let message = format!("{name} names only columns of the query round this one");
-            return Err(SqlError::at(span, message).hint("work it out there, and name it with AS"));
+            let message = format!("aggregate {name} over only outer query columns is not supported");
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, message).hint("compute the aggregate in the outer query and refer to it by an alias"));
         }
         let filter = if call.filter.is_some() { args.pop() } else { None };
         let separator = if args.len() == 2 { args.pop() } else { None };
@@ -446,9 +476,9 @@ impl Binder<'_> {
         {
             let sums = matches!(function, Aggregate::Sum | Aggregate::Avg);
             if sums && !data_type.is_number() && data_type != Type::Interval {
-                return Err(SqlError::at(
+                return Err(SqlError::at(SqlState::UndefinedFunction,
                     span,
-                    format!("{name} takes numbers, not {}", data_type.name()),
+                    format!("function {name}({}) does not exist", data_type.name()),
                 ));
             }
         }
@@ -469,17 +499,40 @@ impl Binder<'_> {
         Ok(Expr::Column(id))
     }
 
-    /// Evaluates LIMIT or OFFSET; `None` if absent or NULL.
-    pub fn eval_row_count(&mut self, expr: Option<&ast::Expr>) -> SqlResult<Option<u64>> {
+    /// Evaluates LIMIT; `None` if absent or NULL.
+    pub fn eval_limit(&mut self, expr: Option<&ast::Expr>) -> SqlResult<Option<u64>> {
+        self.eval_row_count(expr, "LIMIT", SqlState::InvalidRowCountInLimitClause)
+    }
+
+    /// Evaluates OFFSET; `None` if absent or NULL.
+    pub fn eval_offset(&mut self, expr: Option<&ast::Expr>) -> SqlResult<Option<u64>> {
+        self.eval_row_count(expr, "OFFSET", SqlState::InvalidRowCountInResultOffsetClause)
+    }
+
+    fn eval_row_count(&mut self, expr: Option<&ast::Expr>, clause: &str, state_if_negative: SqlState) -> SqlResult<Option<u64>> {
         let Some(expr) = expr else { return Ok(None) };
         match self.eval_constant(expr)? {
             Value::Null => Ok(None),
             Value::Integer(count) if count >= 0 => Ok(Some(count as u64)),
             // In SQLite a negative value means no limit.
             Value::Integer(_) if self.dialect.is_sqlite() => Ok(None),
-            _ => Err(SqlError::at(expr.span, "a number of rows is expected here, 0 or more")),
+            Value::Integer(_) => Err(SqlError::at(state_if_negative, expr.span, format!("{clause} must not be negative"))),
+            _ => Err(SqlError::at(SqlState::DatatypeMismatch, expr.span, format!("argument of {clause} must be type bigint"))),
         }
     }
+}
+
+pub(super) fn argument_count_error(function: &str, min_args: usize, max_args: usize, found: usize, span: Span) -> SqlError {
+    let (qualifier, expected) = if min_args == max_args {
+        ("", min_args)
+    } else if found > max_args {
+        ("at most ", max_args)
+    } else {
+        ("at least ", min_args)
+    };
+    let noun = if expected == 1 { "argument" } else { "arguments" };
+    let message = format!("function {function} expects {qualifier}{expected} {noun}, found {found}");
+    SqlError::at(SqlState::UndefinedFunction, span, message)
 }
 
 /// The type and formatted value of each literal in `call`.

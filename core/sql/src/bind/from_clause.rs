@@ -1,8 +1,9 @@
 //! Binds the FROM clause: tables, views, CTEs, subqueries and joins.
 
-use super::expression::CallCollector;
+use super::expression::{CallCollector, ScalarContext};
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use crate::operator::Comparison;
@@ -131,7 +132,7 @@ impl Binder<'_> {
         if let JoinConstraint::On(condition) = &join.on {
             let scope = Scope { relations, parent: Some(outer_scope) };
             let bound =
-                self.bind_expr(condition, &scope, ctes, &mut CallCollector::forbidden("in ON"))?;
+                self.bind_expr(condition, &scope, ctes, &mut CallCollector::forbidden(ScalarContext::JoinCondition))?;
             self.require_boolean(&bound, condition.span)?;
             relations = scope.relations;
             split_conjuncts(bound, &mut on);
@@ -190,7 +191,7 @@ impl Binder<'_> {
         let (bound, name) = match &source.kind {
             TableRefKind::NestedJoin(from) => {
                 if let Some(alias) = &source.alias {
-                    return Err(SqlError::at(alias.span, "joins in parentheses take no name yet"));
+                    return Err(SqlError::at(SqlState::FeatureNotSupported, alias.span, "aliases on parenthesized joins are not supported"));
                 }
                 return self.bind_table_with_joins(
                     from,
@@ -268,32 +269,33 @@ impl Binder<'_> {
     ) -> SqlResult<BoundQuery> {
         if name.text != "generate_series" || !(2..=3).contains(&args.len()) {
             let message = format!(
-                "there is no function {} that gives rows from {} values",
+                "set-returning function {} with {} argument(s) does not exist",
                 name.text,
                 args.len()
             );
             return Err(
-                SqlError::at(name.span, message).hint("there is generate_series(from, to, step)")
+                SqlError::at(SqlState::UndefinedFunction, name.span, message).hint("only generate_series(start, stop [, step]) is supported")
             );
         }
+        // Start, stop and step; the step defaults to 1.
         let mut numbers = [1; 3].map(|number| Expr::Literal(Value::Integer(number)));
         for (number, expr) in numbers.iter_mut().zip(args) {
             *number = self.bind_expr(
                 expr,
                 lateral_scope,
                 ctes,
-                &mut CallCollector::forbidden("in FROM"),
+                &mut CallCollector::forbidden(ScalarContext::FromFunction),
             )?;
             let is_integer = match number {
                 Expr::Literal(value) => matches!(value, Value::Integer(_) | Value::Null),
                 number => self.infer_type(number).is_none_or(Type::is_integer),
             };
             if !is_integer {
-                return Err(SqlError::at(expr.span, "a whole number is expected here"));
+                return Err(SqlError::at(SqlState::FeatureNotSupported, expr.span, "generate_series only supports integer arguments"));
             }
         }
         if numbers[2] == Expr::Literal(Value::Integer(0)) {
-            return Err(SqlError::at(args[2].span, "a step of 0 leads nowhere"));
+            return Err(SqlError::at(SqlState::InvalidParameterValue, args[2].span, "step size cannot equal zero"));
         }
         let data_type = self.common_type(numbers.iter()).or(Some(Type::Integer));
         let id = self.add_column(ColumnInfo { name: name.text.clone(), data_type, source: None });
@@ -372,8 +374,8 @@ impl Binder<'_> {
         self.depth += 1;
         if self.depth > limits::MAX_QUERY_DEPTH {
             let message =
-                format!("views stand in each other deeper than {} levels", limits::MAX_QUERY_DEPTH);
-            return Err(SqlError::at(span, message));
+                format!("views and CTEs are nested more than {} levels deep", limits::MAX_QUERY_DEPTH);
+            return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
         }
         let bound = bind(self);
         self.depth -= 1;
@@ -383,8 +385,8 @@ impl Binder<'_> {
 
 pub(super) fn apply_column_aliases(bound: &mut BoundQuery, names: &[Ident]) -> SqlResult<()> {
     if let Some(extra) = names.get(bound.names.len()) {
-        let message = format!("there are only {} columns to name", bound.names.len());
-        return Err(SqlError::at(extra.span, message));
+        let message = format!("too many column names specified: the query has {} column(s)", bound.names.len());
+        return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
     }
     for (name, new) in bound.names.iter_mut().zip(names) {
         name.clone_from(&new.text);
@@ -398,8 +400,8 @@ fn aliased_names<'n>(
 ) -> SqlResult<Vec<String>> {
     let mut names: Vec<String> = names.map(String::from).collect();
     if let Some(extra) = source.columns.get(names.len()) {
-        let message = format!("there are only {} columns to name", names.len());
-        return Err(SqlError::at(extra.span, message));
+        let message = format!("too many column aliases specified: the table has {} column(s)", names.len());
+        return Err(SqlError::at(SqlState::InvalidColumnReference, extra.span, message));
     }
     for (name, new) in names.iter_mut().zip(&source.columns) {
         name.clone_from(&new.text);
@@ -432,8 +434,8 @@ pub(super) fn check_unique_aliases(
                 core::iter::once(&it.first).chain(it.joins.iter().map(|join| &join.source))
             });
             let span = span.last().map_or_else(Span::default, |it| it.span);
-            return Err(SqlError::at(span, format!("two sources are called {name}"))
-                .hint("AS gives one of them another name"));
+            return Err(SqlError::at(SqlState::DuplicateAlias, span, format!("table name \"{name}\" specified more than once"))
+                .hint("use AS to give one of them an alias"));
         }
     }
     Ok(())
@@ -490,8 +492,8 @@ fn references_any(plan: &LogicalPlan, others: &[LogicalPlan]) -> bool {
 }
 
 fn lateral_join_error(join: &Join) -> SqlError {
-    SqlError::at(join.source.span, "a source that sees others stands in no RIGHT or FULL JOIN")
-        .hint("write it as a LEFT JOIN")
+    SqlError::at(SqlState::InvalidColumnReference, join.source.span, "the combining JOIN type must be INNER or LEFT for a LATERAL reference")
+        .hint("rewrite the join as a LEFT JOIN")
 }
 
 /// Builds a join that evaluates `right`, filtered by `on`, for each row of `left`.

@@ -1,6 +1,7 @@
 //! Binds GROUP BY and validates references to ungrouped columns.
 
 use super::Binder;
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::plan::{
     Aggregate, AggregateCall, Aggregation, ColumnId, ColumnSet, Expr, ExprRewriter, LogicalOp,
@@ -67,9 +68,10 @@ impl Binder<'_> {
                 }
                 if !self.dialect.is_sqlite() && !self.is_functionally_dependent(id, &keys) {
                     let name = &self.columns[id as usize].name;
-                    let message = format!("{name} is neither in GROUP BY nor in an aggregate");
-                    return Err(SqlError::at(*span, message)
-                        .hint("a group has many rows: add it to GROUP BY, or take max() of it"));
+                    let message = format!("column \"{name}\" must appear in the GROUP BY clause \
+                     or be used in an aggregate function");
+                    return Err(SqlError::at(SqlState::GroupingError, *span, message)
+                        .hint("add the column to GROUP BY, or wrap it in an aggregate such as max()"));
                 }
                 // Take an ungrouped column from the group's first row.
                 available.insert(id);

@@ -26,11 +26,12 @@ use super::optimizer::compile_scalar;
 use super::parse::ast::{Cte, Expr, Ident, Query};
 use super::plan::{ColumnId, ColumnInfo, LogicalOp, LogicalPlan, PlanExpr};
 use super::value::{Type, Value};
+use crate::SqlState;
 use alloc::format;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
-use expression::CallCollector;
+use expression::{CallCollector, ScalarContext};
 use recursive::RecursiveReference;
 use shardlab_base::text::nearest;
 
@@ -94,10 +95,10 @@ impl<'c> Binder<'c> {
         self.table_refs += 1;
         if self.table_refs > limits::MAX_TABLE_REFS {
             let message = format!(
-                "a statement names more than {} tables, those of views counted",
+                "statement has more than {} table references, including those in views",
                 limits::MAX_TABLE_REFS
             );
-            return Err(SqlError::new(message));
+            return Err(SqlError::new(SqlState::StatementTooComplex, message));
         }
         Ok(())
     }
@@ -125,7 +126,7 @@ impl<'c> Binder<'c> {
 
     /// Binds an expression in which aggregates and window functions are not allowed.
     pub fn bind_scalar(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
-        self.bind_expr(expr, scope, None, &mut CallCollector::forbidden("here"))
+        self.bind_expr(expr, scope, None, &mut CallCollector::forbidden(ScalarContext::Other))
     }
 
     pub fn bind_predicate(&mut self, expr: &Expr, scope: &Scope<'_>) -> SqlResult<PlanExpr> {
@@ -137,10 +138,10 @@ impl<'c> Binder<'c> {
     /// Binds and evaluates an expression without column references.
     pub fn eval_constant(&mut self, expr: &Expr) -> SqlResult<Value> {
         let bound =
-            self.bind_expr(expr, &Scope::default(), None, &mut CallCollector::forbidden("here"))?;
+            self.bind_expr(expr, &Scope::default(), None, &mut CallCollector::forbidden(ScalarContext::Other))?;
         let value = compile_scalar(&bound, &[])
             .and_then(|compiled| evaluate_constant(&compiled, self.dialect));
-        value.map_err(|_| SqlError::at(expr.span, "a fixed value is expected here"))
+        value.map_err(|_| SqlError::at(SqlState::FeatureNotSupported, expr.span, "expected a constant expression"))
     }
 
     fn add_column(&mut self, info: ColumnInfo) -> ColumnId {
@@ -154,7 +155,7 @@ impl<'c> Binder<'c> {
     }
 
     fn unknown_table_error(&self, name: &Ident) -> SqlError {
-        let error = SqlError::at(name.span, format!("there is no table {}", name.text));
+        let error = SqlError::at(SqlState::UndefinedTable, name.span, format!("relation \"{}\" does not exist", name.text));
         error.with_suggestion(nearest(&name.text, self.catalog.relation_names()))
     }
 }

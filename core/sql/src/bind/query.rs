@@ -1,10 +1,11 @@
 //! Binds set operations, VALUES, ORDER BY and LIMIT.
 
-use super::expression::CallCollector;
+use super::expression::{CallCollector, ScalarContext};
 use super::numeric::wider_type;
 use super::scope::{ColumnVisibility, ScopeColumn, ScopeRelation};
 use super::select::resolve_output_ref;
 use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::parse::ast::{self, OrderByExpr, Query, QueryTerm, SetKind, SetOperator};
 use crate::plan::{ColumnId, ColumnInfo, Expr, LogicalOp, LogicalPlan, SortKey};
@@ -25,8 +26,8 @@ impl Binder<'_> {
         ctes: Option<&CteScope<'_>>,
     ) -> SqlResult<BoundQuery> {
         if let Some(lock) = query.locks.first() {
-            let message = "rows can only be locked by a whole query, not within one";
-            return Err(SqlError::at(lock.span, message));
+            let message = "FOR UPDATE and FOR SHARE are only supported in a top-level query";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, lock.span, message));
         }
         let local_ctes = CteScope { ctes: &query.with, recursive: None, parent: ctes };
         let ctes = if query.with.is_empty() { ctes } else { Some(&local_ctes) };
@@ -40,8 +41,8 @@ impl Binder<'_> {
                 self.bind_output_order(bound, &query.order_by, outer_scope, ctes)?
             }
         };
-        let limit = self.eval_row_count(query.limit.as_ref())?;
-        let offset = self.eval_row_count(query.offset.as_ref())?.unwrap_or(0);
+        let limit = self.eval_limit(query.limit.as_ref())?;
+        let offset = self.eval_offset(query.offset.as_ref())?.unwrap_or(0);
         if limit.is_some() || offset > 0 {
             let columns = bound.plan.columns.clone();
             let operation = LogicalOp::Limit(bound.plan.into(), offset, limit);
@@ -112,8 +113,8 @@ impl Binder<'_> {
         let mut types: Vec<Option<Type>> = vec![None; width];
         for row in rows {
             if row.len() != width {
-                let message = format!("this row has {} values, the first has {width}", row.len());
-                return Err(SqlError::at(row.first().map_or(span, |it| it.span), message));
+                let message = format!("VALUES lists must all be the same length: expected {width}, found {}", row.len());
+                return Err(SqlError::at(SqlState::SyntaxError, row.first().map_or(span, |it| it.span), message));
             }
             let mut bound = Vec::with_capacity(width);
             for (expr, data_type) in row.iter().zip(&mut types) {
@@ -121,7 +122,7 @@ impl Binder<'_> {
                     expr,
                     outer_scope,
                     ctes,
-                    &mut CallCollector::forbidden("in VALUES"),
+                    &mut CallCollector::forbidden(ScalarContext::Values),
                 )?;
                 *data_type = wider_type(*data_type, self.infer_type(&expr));
                 bound.push(expr);
@@ -166,8 +167,9 @@ impl Binder<'_> {
         let (width, right_width) = (left.names.len(), right.names.len());
         if width != right_width {
             let message =
-                format!("this query gives {right_width} columns, the one before it {width}");
-            return Err(SqlError::at(span, message));
+                format!("each query of a set operation must have the same number of columns: \
+                 expected {width}, found {right_width}");
+            return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types = self.set_operation_types(&left, &right, span)?;
         left.plan = self.coerce_columns(left.plan, &types, span)?;
@@ -185,9 +187,9 @@ impl Binder<'_> {
         *depth += 1;
         if *depth > MAX_SET_OP_DEPTH {
             let message = format!(
-                "UNION, EXCEPT and INTERSECT take turns more than {MAX_SET_OP_DEPTH} times"
+                "set operations are nested more than {MAX_SET_OP_DEPTH} levels deep"
             );
-            return Err(SqlError::at(span, message));
+            return Err(SqlError::at(SqlState::StatementTooComplex, span, message));
         }
         let mut columns = Vec::with_capacity(width);
         for (name, data_type) in left.names.iter().zip(types) {
@@ -212,8 +214,8 @@ impl Binder<'_> {
         let common = pairs.map(|(i, (lhs, rhs))| match (data_type(lhs), data_type(rhs)) {
             (Some(lhs), Some(rhs)) if !lhs.is_comparable_with(rhs) && !self.dialect.is_sqlite() => {
                 let (i, lhs, rhs) = (i + 1, lhs.name(), rhs.name());
-                let message = format!("column {i} is {rhs} here, but {lhs} before");
-                Err(SqlError::at(span, message))
+                let message = format!("set operation types {lhs} and {rhs} cannot be matched in column {i}");
+                Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
             }
             (lhs, rhs) => Ok(wider_type(lhs, rhs)),
         });
@@ -245,12 +247,13 @@ impl Binder<'_> {
             let expr = match resolve_output_ref(&key.expr, &names, names.len())? {
                 Some(i) => Expr::Column(plan.columns[i]),
                 None => {
-                    self.bind_expr(&key.expr, &scope, ctes, &mut CallCollector::forbidden("here"))?
+                    self.bind_expr(&key.expr, &scope, ctes, &mut CallCollector::forbidden(ScalarContext::Other))?
                 }
             };
             let Expr::Column(id) = expr else {
-                let message = "what UNION and its like give is put in order by columns alone";
-                return Err(SqlError::at(key.expr.span, message));
+                let message = "invalid UNION/INTERSECT/EXCEPT ORDER BY clause: only result \
+                 columns can be used";
+                return Err(SqlError::at(SqlState::FeatureNotSupported, key.expr.span, message));
             };
             keys.push(self.sort_key(key, id));
         }

@@ -4,6 +4,7 @@
 use super::from_clause::apply_column_aliases;
 use super::query::span_of;
 use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::parse::ast::{Cte, SetKind};
 use crate::plan::{ColumnInfo, LogicalOp, LogicalPlan, PlanExpr, RecursiveCte};
@@ -32,13 +33,14 @@ impl Binder<'_> {
         span: Span,
     ) -> SqlResult<BoundQuery> {
         let Some((cte_id, columns)) = &cte.working_table else {
-            let message = format!("{} can name itself only behind its last UNION", cte.name);
-            return Err(SqlError::at(span, message)
-                .hint("WITH RECURSIVE r AS (first rows UNION ALL SELECT … FROM r)"));
+            let message = format!("recursive reference to query \"{}\" must not appear within \
+             its non-recursive term", cte.name);
+            return Err(SqlError::at(SqlState::InvalidRecursion, span, message)
+                .hint("use the form: non-recursive-term UNION [ALL] recursive-term"));
         };
         cte.references.set(cte.references.get() + 1);
         if cte.references.get() > 1 {
-            return Err(SqlError::at(span, format!("{} names itself more than once", cte.name)));
+            return Err(SqlError::at(SqlState::InvalidRecursion, span, format!("recursive reference to query \"{}\" must not appear more than once", cte.name)));
         }
         let info = |(name, data_type): &Column| ColumnInfo {
             name: name.clone(),
@@ -90,35 +92,37 @@ impl Binder<'_> {
         }
         let span = span_of(last);
         if let Some(reason) = invalid_self_reference(&next.plan, cte_id) {
-            return Err(SqlError::at(
+            return Err(SqlError::at(SqlState::InvalidRecursion,
                 span,
-                format!("{} cannot name itself {reason}", cte.name.text),
+                format!("recursive reference to query \"{}\" must not appear {reason}", cte.name.text),
             ));
         }
         let is_sqlite = self.dialect.is_sqlite();
         let limit_expr = query.limit.as_ref().or(query.offset.as_ref()).filter(|_| !is_sqlite);
         if let Some(expr) = query.order_by.first().map(|it| &it.expr).or(limit_expr) {
-            let message = "a recursive query has no order and no limit of its own";
+            let message = "ORDER BY, LIMIT and OFFSET in a recursive query are not implemented";
             return Err(
-                SqlError::at(expr.span, message).hint("the query that reads it can have them")
+                SqlError::at(SqlState::FeatureNotSupported, expr.span, message).hint("move the clause to the outer query")
             );
         }
         if next.names.len() != columns.len() {
             let (one, other) = (next.names.len(), columns.len());
-            let message = format!("this query gives {one} columns, the one before it {other}");
-            return Err(SqlError::at(span, message));
+            let message = format!("each UNION query must have the same number of columns: \
+             expected {other}, found {one}");
+            return Err(SqlError::at(SqlState::SyntaxError, span, message));
         }
         let types: Vec<_> = columns.iter().map(|it| it.1).collect();
         let next_plan = self.coerce_columns(next.plan, &types, span)?;
         let mut ids = Vec::with_capacity(columns.len());
         for ((name, data_type), id) in columns.into_iter().zip(&next_plan.columns) {
             let next_type = self.columns[*id as usize].data_type;
-            if let (Some(one), Some(other), false) = (data_type, next_type, is_sqlite)
-                && (!one.is_comparable_with(other) || one.is_integer() && !other.is_integer())
+            if let (Some(base_type), Some(recursive_type), false) = (data_type, next_type, is_sqlite)
+                && (!base_type.is_comparable_with(recursive_type) || base_type.is_integer() && !recursive_type.is_integer())
             {
-                let (one, other) = (one.name(), other.name());
-                let message = format!("{name} is {one} in the first rows, but {other} in the next");
-                return Err(SqlError::at(span, message).hint("a cast in the first rows helps"));
+                let (base_type, recursive_type) = (base_type.name(), recursive_type.name());
+                let message = format!("column \"{name}\" has type {base_type} in the \
+                 non-recursive term but type {recursive_type} in the recursive term");
+                return Err(SqlError::at(SqlState::DatatypeMismatch, span, message).hint("cast the output of the non-recursive term to the correct type"));
             }
             ids.push(self.add_column(ColumnInfo {
                 name,
@@ -135,8 +139,8 @@ impl Binder<'_> {
         };
         let mut plan =
             LogicalPlan { operation: LogicalOp::Recursive(recursive.into()), columns: ids };
-        let limit = self.eval_row_count(query.limit.as_ref())?;
-        let offset = self.eval_row_count(query.offset.as_ref())?.unwrap_or(0);
+        let limit = self.eval_limit(query.limit.as_ref())?;
+        let offset = self.eval_offset(query.offset.as_ref())?.unwrap_or(0);
         if limit.is_some() || offset > 0 {
             let columns = plan.columns.clone();
             plan = LogicalPlan { operation: LogicalOp::Limit(plan.into(), offset, limit), columns };
@@ -151,20 +155,20 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
     let is_recursive = |plan: &LogicalPlan| scans_working_table(plan, cte_id);
     let violation = match &plan.operation {
         LogicalOp::Aggregate(group) if scans_working_table_directly(&group.input, cte_id) => {
-            Some("where rows are counted")
+            Some("within an aggregate query")
         }
         LogicalOp::OuterJoin(outer)
             if is_recursive(&outer.right) || outer.full && is_recursive(&outer.left) =>
         {
-            Some("on the side of an outer join that may have no partner")
+            Some("within an outer join")
         }
         LogicalOp::Set(operator, inputs) => {
             let (first, others) = (inputs.first(), inputs.get(1..).unwrap_or_default());
             let in_right = others.iter().any(is_recursive);
             let in_any = in_right || first.is_some_and(is_recursive);
             match operator.kind {
-                SetKind::Except if in_right || operator.all && in_any => Some("in EXCEPT"),
-                SetKind::Intersect if operator.all && in_any => Some("in INTERSECT ALL"),
+                SetKind::Except if in_right || operator.all && in_any => Some("within EXCEPT"),
+                SetKind::Intersect if operator.all && in_any => Some("within INTERSECT ALL"),
                 _ => None,
             }
         }
@@ -173,7 +177,7 @@ fn invalid_self_reference(plan: &LogicalPlan, cte_id: u32) -> Option<&'static st
     let mut violation = violation;
     plan.for_each_expr(&mut |it| {
         if subquery_scans_working_table(it, cte_id) {
-            violation = violation.or(Some("in a query within an expression"));
+            violation = violation.or(Some("within a subquery"));
         }
     });
     plan.for_each_input(&mut |input| {

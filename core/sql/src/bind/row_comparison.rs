@@ -1,5 +1,6 @@
 //! Expands row-value comparisons into scalar comparisons.
 
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::operator::{BinaryOp, Comparison};
 use crate::parse::ast::{Expr, ExprKind};
@@ -25,11 +26,11 @@ pub(super) fn expand_comparison(
     span: Span,
 ) -> SqlResult<Expr> {
     let (ExprKind::Row(left), ExprKind::Row(right)) = (&left.kind, &right.kind) else {
-        return Err(SqlError::at(span, "several values are compared with as many others"));
+        return Err(SqlError::at(SqlState::UndefinedFunction, span, "a row can only be compared with another row"));
     };
     if left.len() != right.len() {
-        let message = format!("{} values are compared with {}", left.len(), right.len());
-        return Err(SqlError::at(span, message));
+        let message = format!("unequal number of entries in row expressions: {} and {}", left.len(), right.len());
+        return Err(SqlError::at(SqlState::SyntaxError, span, message));
     }
     let pairs = || left.iter().zip(right);
     let equal = |count: usize| -> Vec<Expr> {

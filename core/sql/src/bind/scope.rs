@@ -1,5 +1,6 @@
 //! Column name resolution.
 
+use crate::SqlState;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::Ident;
@@ -80,9 +81,9 @@ impl<'s> Scope<'s> {
                     continue;
                 }
                 if found.is_some_and(|id| id != column.id) {
-                    let message = format!("{} is in more than one table", name.text);
-                    return Err(SqlError::at(name.span, message)
-                        .hint("say which: put the name of the table before it, with a dot"));
+                    let message = format!("column reference \"{}\" is ambiguous", name.text);
+                    return Err(SqlError::at(SqlState::AmbiguousColumn, name.span, message)
+                        .hint("qualify the column with a table name"));
                 }
                 found = Some(column.id);
             }
@@ -120,13 +121,13 @@ impl<'s> Scope<'s> {
         }
         match table {
             Some(table) if !tables.contains(&table.text.as_str()) => {
-                let message = format!("there is no table {} in this query", table.text);
-                SqlError::at(table.span, message)
+                let message = format!("missing FROM-clause entry for table \"{}\"", table.text);
+                SqlError::at(SqlState::UndefinedTable, table.span, message)
                     .with_suggestion(nearest(&table.text, tables.into_iter()))
             }
             _ => {
-                let message = format!("there is no column {}", name.text);
-                SqlError::at(name.span, message)
+                let message = format!("column \"{}\" does not exist", name.text);
+                SqlError::at(SqlState::UndefinedColumn, name.span, message)
                     .with_suggestion(nearest(&name.text, columns.into_iter()))
             }
         }

@@ -1,9 +1,10 @@
 //! Binds a single SELECT and its ORDER BY.
 
-use super::expression::CallCollector;
+use super::expression::{CallCollector, ScalarContext};
 use super::from_clause::split_conjuncts;
 use super::scope::ColumnVisibility;
 use super::{Binder, BoundQuery, CteScope, Scope};
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use crate::parse::ast::{self, ExprKind, Ident, OrderByExpr, Select, SelectItem};
@@ -27,7 +28,7 @@ impl Binder<'_> {
         let scope = Scope { relations, parent: Some(outer_scope) };
         if let Some(filter) = &select.filter {
             let condition =
-                self.bind_expr(filter, &scope, ctes, &mut CallCollector::forbidden("in WHERE"))?;
+                self.bind_expr(filter, &scope, ctes, &mut CallCollector::forbidden(ScalarContext::Where))?;
             self.require_boolean(&condition, filter.span)?;
             let mut conditions = Vec::new();
             split_conjuncts(condition, &mut conditions);
@@ -47,8 +48,8 @@ impl Binder<'_> {
             let position =
                 self.find_or_add_output(&key.expr, &mut outputs, &names, &scope, ctes, &mut calls)?;
             if position >= visible && select.distinct {
-                let message = "with DISTINCT rows can only be put in order by what is selected";
-                return Err(SqlError::at(key.expr.span, message));
+                let message = "for SELECT DISTINCT, ORDER BY expressions must appear in select list";
+                return Err(SqlError::at(SqlState::InvalidColumnReference, key.expr.span, message));
             }
             sort_positions.push(position);
         }
@@ -70,8 +71,8 @@ impl Binder<'_> {
         if distinct_positions.iter().any(|position| {
             prefix_len < sort_positions.len() && !sort_positions[..prefix_len].contains(position)
         }) {
-            let message = "ORDER BY begins with what DISTINCT ON names, and has the rest behind it";
-            return Err(SqlError::at(order[prefix_len].expr.span, message));
+            let message = "SELECT DISTINCT ON expressions must match initial ORDER BY expressions";
+            return Err(SqlError::at(SqlState::InvalidColumnReference, order[prefix_len].expr.span, message));
         }
         let mut having = Vec::new();
         if let Some(condition) = &select.having {
@@ -249,8 +250,8 @@ impl Binder<'_> {
         }
         if outputs.len() > limits::MAX_COLUMNS {
             let message =
-                format!("{} columns are more than {}", outputs.len(), limits::MAX_COLUMNS);
-            return Err(SqlError::at(span, message));
+                format!("select list has {} entries; the limit is {}", outputs.len(), limits::MAX_COLUMNS);
+            return Err(SqlError::at(SqlState::TooManyColumns, span, message));
         }
         Ok((outputs, names))
     }
@@ -274,7 +275,7 @@ impl Binder<'_> {
             let key = match position {
                 Some(position) => outputs[position].0.clone(),
                 None => {
-                    self.bind_expr(expr, scope, ctes, &mut CallCollector::forbidden("in GROUP BY"))?
+                    self.bind_expr(expr, scope, ctes, &mut CallCollector::forbidden(ScalarContext::GroupBy))?
                 }
             };
             if !keys.contains(&key) {
@@ -300,8 +301,8 @@ fn reject_aggregate_keys(
     }
     let span = group.first().map_or_else(Span::default, |first| first.span);
     let span = group.last().map_or(span, |last| span.through(last.span));
-    Err(SqlError::at(span, "GROUP BY names what is known of groups alone")
-        .hint("an aggregate cannot decide to which group a row belongs"))
+    Err(SqlError::at(SqlState::GroupingError, span, "aggregate and window functions are not allowed in GROUP BY")
+        .hint("compute the value in a subquery to group by it"))
 }
 
 /// Resolves an ordinal or output name in ORDER BY or GROUP BY.
@@ -316,8 +317,8 @@ pub(super) fn resolve_output_ref(
             match position.filter(|position| *position < count) {
                 Some(position) => Ok(Some(position)),
                 None => {
-                    let message = format!("there is no column {number}: {count} are selected");
-                    Err(SqlError::at(expr.span, message))
+                    let message = format!("position {number} is not in select list");
+                    Err(SqlError::at(SqlState::InvalidColumnReference, expr.span, message))
                 }
             }
         }
@@ -343,10 +344,10 @@ fn empty_wildcard_error(table: Option<&Ident>, span: Span, scope: &Scope<'_>) ->
     match table {
         Some(table) => {
             let names = scope.relations.iter().filter_map(|it| it.name.as_deref());
-            let message = format!("there is no table {} in this query", table.text);
-            SqlError::at(table.span, message)
+            let message = format!("missing FROM-clause entry for table \"{}\"", table.text);
+            SqlError::at(SqlState::UndefinedTable, table.span, message)
                 .with_suggestion(shardlab_base::text::nearest(&table.text, names))
         }
-        None => SqlError::at(span, "* means all columns, but there is no FROM"),
+        None => SqlError::at(SqlState::SyntaxError, span, "SELECT * with no tables specified is not valid"),
     }
 }

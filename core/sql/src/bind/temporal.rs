@@ -1,6 +1,7 @@
 //! Type checking of date, timestamp and interval arithmetic.
 
 use super::Binder;
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::{Expr, PlanExpr};
@@ -52,8 +53,8 @@ impl Binder<'_> {
             result_type = self.arithmetic_type(left, op, right);
             if result_type.is_none() {
                 let (left, right) = (left.name(), right.name());
-                let message = format!("there is no {left} {} {right}", op.symbol());
-                return Err(SqlError::at(span, message));
+                let message = format!("operator does not exist: {left} {} {right}", op.symbol());
+                return Err(SqlError::at(SqlState::UndefinedFunction, span, message));
             }
         }
         Ok(Expr::Chain(first.into(), rest))

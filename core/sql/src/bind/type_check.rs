@@ -1,6 +1,7 @@
 //! Type inference, implicit coercion and SQLite's type affinity.
 
 use super::Binder;
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::plan::{Aggregate, Expr, Function, PlanExpr};
@@ -184,9 +185,9 @@ impl Binder<'_> {
             (None, Some(data_type)) => self.coerce_literal(lhs, data_type, span),
             (Some(data_type), None) => self.coerce_literal(rhs, data_type, span),
             (Some(left), Some(right)) if !left.is_comparable_with(right) => {
-                let message = format!("{} and {} cannot be compared", left.name(), right.name());
-                Err(SqlError::at(span, message)
-                    .hint("a cast makes one of the other: CAST(x AS TEXT)"))
+                let message = format!("cannot compare {} with {}", left.name(), right.name());
+                Err(SqlError::at(SqlState::UndefinedFunction, span, message)
+                    .hint("add an explicit type cast, as in CAST(x AS TEXT)"))
             }
             // As in PostgreSQL, an exact number is converted to a float when compared with one.
             (Some(Type::Real), Some(Type::Decimal(_) | Type::BigInt)) => {
@@ -254,8 +255,8 @@ impl Binder<'_> {
     pub(super) fn require_boolean(&self, expr: &PlanExpr, span: Span) -> SqlResult<()> {
         match self.infer_type(expr) {
             Some(data_type) if !self.dialect.is_sqlite() && data_type != Type::Boolean => {
-                let message = format!("a condition is true or false, not {}", data_type.name());
-                Err(SqlError::at(span, message))
+                let message = format!("condition must be type boolean, not type {}", data_type.name());
+                Err(SqlError::at(SqlState::DatatypeMismatch, span, message))
             }
             _ => Ok(()),
         }

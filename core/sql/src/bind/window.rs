@@ -1,7 +1,8 @@
 //! Binds window functions and their frames.
 
-use super::expression::CallCollector;
+use super::expression::{CallCollector, argument_count_error};
 use super::{Binder, CteScope, Scope};
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::parse::ast::{
     self, Expr as AstExpr, FrameBound, FrameUnit, FunctionCall, Ident, OrderByExpr, WindowSpec,
@@ -25,38 +26,36 @@ impl Binder<'_> {
         let name = &call.name.text;
         let Some(windows) = calls.windows.take() else {
             let message =
-                "a window function stands in SELECT or ORDER BY, and not within another one";
+                "window functions are only allowed in SELECT and ORDER BY, and cannot be nested";
             return Err(
-                SqlError::at(span, message).hint("a query round this one can ask for its value")
+                SqlError::at(SqlState::WindowingError, span, message).hint("compute the window function in a subquery")
             );
         };
         let count = call.arguments.len();
         let (function, aggregate) = match WindowFunction::from_name(name) {
             Some((function, min_args, max_args)) => {
-                if count < min_args || count > max_args || call.star || call.distinct {
-                    let message =
-                        format!("{name} takes {min_args} to {max_args} values, not {count}");
-                    return Err(SqlError::at(span, message));
+                if count < min_args || count > max_args || call.star {
+                    return Err(argument_count_error(name, min_args, max_args, count, span));
                 }
                 (function, None)
             }
             None => {
                 let Some(function) = Aggregate::from_name(name, self.dialect) else {
-                    return Err(SqlError::at(
+                    return Err(SqlError::at(SqlState::UndefinedFunction,
                         call.name.span,
-                        format!("there is no window function {name}"),
+                        format!("window function {name} does not exist"),
                     ));
                 };
                 let max_args = if function == Aggregate::StringAgg { 2 } else { 1 };
                 if count > max_args || count == 0 && function != Aggregate::Count {
-                    return Err(SqlError::at(span, format!("{name} takes one value, not {count}")));
+                    return Err(argument_count_error(name, 1, max_args, count, span));
                 }
                 (WindowFunction::Aggregate, Some((function, call.distinct)))
             }
         };
         if call.distinct {
-            return Err(SqlError::at(span, "a window function takes no DISTINCT")
-                .hint("a query round this one can count different values"));
+            return Err(SqlError::at(SqlState::FeatureNotSupported, span, "DISTINCT is not implemented for window functions")
+                .hint("remove duplicates in a subquery first"));
         }
         let over = resolve_window(over, &calls.named_windows)?;
         let mut args = Vec::with_capacity(count);
@@ -72,8 +71,8 @@ impl Binder<'_> {
         let mut filter = None;
         if let Some(condition) = &call.filter {
             if aggregate.is_none() {
-                let message = format!("{name} takes no FILTER, as it is no aggregate");
-                return Err(SqlError::at(condition.span, message));
+                let message = format!("FILTER is not implemented for non-aggregate window function {name}");
+                return Err(SqlError::at(SqlState::FeatureNotSupported, condition.span, message));
             }
             let bound = self.bind_expr(condition, scope, ctes, calls)?;
             self.require_boolean(&bound, condition.span)?;
@@ -115,22 +114,24 @@ impl Binder<'_> {
         calls.windows = Some(windows);
         Ok(Expr::Column(id))
     }
+
+    /// `order` holds each sort key as `(expression, descending, nulls_first)`.
     fn frame(
         &mut self,
         frame: &ast::Frame,
         order: &[(PlanExpr, bool, bool)],
     ) -> SqlResult<WindowFrame> {
-        let error = |message: &str| Err(SqlError::at(frame.span, message));
+        let error = |message: &str| Err(SqlError::at(SqlState::WindowingError, frame.span, message));
         match (&frame.start, &frame.end) {
             (FrameBound::UnboundedFollowing, _) => {
-                return error("a frame cannot begin with UNBOUNDED FOLLOWING");
+                return error("frame start cannot be UNBOUNDED FOLLOWING");
             }
             (_, FrameBound::UnboundedPreceding) => {
-                return error("a frame cannot end with UNBOUNDED PRECEDING");
+                return error("frame end cannot be UNBOUNDED PRECEDING");
             }
             (FrameBound::CurrentRow | FrameBound::Following(_), FrameBound::Preceding(_))
             | (FrameBound::Following(_), FrameBound::CurrentRow) => {
-                return error("this frame ends before it begins");
+                return error("frame end cannot precede frame start");
             }
             _ => {}
         }
@@ -138,16 +139,17 @@ impl Binder<'_> {
             matches!(frame_bound, FrameBound::Preceding(_) | FrameBound::Following(_))
         };
         if frame.unit == FrameUnit::Groups && order.is_empty() {
-            return error("GROUPS needs ORDER BY: groups are equal in it");
+            return error("GROUPS mode requires an ORDER BY clause");
         }
         let mut data_type = Some(Type::BigInt);
         if frame.unit == FrameUnit::Range && (has_offset(&frame.start) || has_offset(&frame.end)) {
             let [(sort_expr, ..)] = order else {
-                return error("RANGE with a distance needs ORDER BY with one key");
+                return error("RANGE with offset PRECEDING/FOLLOWING requires exactly one ORDER BY column");
             };
             data_type = self.infer_type(sort_expr);
             if data_type.is_none_or(|it| !it.is_number()) && !self.dialect.is_sqlite() {
-                return error("RANGE with a distance needs rows in the order of numbers");
+                let message = "RANGE with an offset is only supported for numeric columns";
+                return Err(SqlError::at(SqlState::FeatureNotSupported, frame.span, message));
             }
         }
         Ok(WindowFrame {
@@ -174,10 +176,10 @@ impl Binder<'_> {
                 Ok(Value::Numeric(offset))
             }
             _ => {
-                let qualifier = if data_type.is_some_and(Type::is_integer) { "whole " } else { "" };
-                Err(SqlError::at(
+                let expected = if data_type.is_some_and(Type::is_integer) { "integer" } else { "number" };
+                Err(SqlError::at(SqlState::InvalidPrecedingOrFollowingSize,
                     offset.span,
-                    format!("a {qualifier}number is expected here, 0 or more"),
+                    format!("frame offset must be a non-negative {expected}"),
                 ))
             }
         };
@@ -199,7 +201,7 @@ fn resolve_window<'w>(
     let Some((name, is_bare_reference)) = &window.base else { return Ok(Cow::Borrowed(window)) };
     let Some(i) = named.iter().position(|it| it.0.text == name.text) else {
         let names = named.iter().map(|it| it.0.text.as_str());
-        let error = SqlError::at(name.span, format!("there is no window {}", name.text));
+        let error = SqlError::at(SqlState::UndefinedObject, name.span, format!("window \"{}\" does not exist", name.text));
         return Err(error.with_suggestion(shardlab_base::text::nearest(&name.text, names)));
     };
     // A window may reference only earlier windows.
@@ -208,11 +210,11 @@ fn resolve_window<'w>(
         return Ok(Cow::Owned(base));
     }
     let conflict = if base.frame.is_some() {
-        "has a frame, so nothing can be added to it"
+        "cannot copy the frame clause"
     } else if !window.partition_by.is_empty() {
-        "says already what PARTITION BY is, or that there is none"
+        "cannot override PARTITION BY clause"
     } else if !window.order_by.is_empty() && !base.order_by.is_empty() {
-        "has ORDER BY already"
+        "cannot override ORDER BY clause"
     } else {
         let order: Vec<OrderByExpr> =
             if base.order_by.is_empty() { window.order_by.clone() } else { base.order_by };
@@ -224,5 +226,5 @@ fn resolve_window<'w>(
             frame,
         }));
     };
-    Err(SqlError::at(name.span, format!("window {} {conflict}", name.text)))
+    Err(SqlError::at(SqlState::WindowingError, name.span, format!("{conflict} of window \"{}\"", name.text)))
 }

@@ -1,6 +1,7 @@
 //! Distributed aggregation: shard-local if the keys cover the shard key, otherwise partial on
 //! shards and final at the gateway.
 
+use super::cost::DEFAULT_ROWS_PER_VALUE;
 use super::{Fragment, Location, Planner};
 use crate::error::SqlResult;
 use crate::executor::{
@@ -67,7 +68,7 @@ impl Planner<'_> {
         if !exprs().all(|it| self.can_evaluate_at(it, &input)) {
             input = self.gather(input, &required);
         }
-        let rows = if group.keys.is_empty() { 1 } else { (input.rows / 10).max(1) };
+        let rows = if group.keys.is_empty() { 1 } else { (input.rows / DEFAULT_ROWS_PER_VALUE).max(1) };
         let is_key = |id| group.keys.contains(&Expr::Column(id));
         let is_colocated = input.is_partitioned_by(&is_key);
         if !input.is_single_node() && !is_colocated && !is_decomposable {
@@ -89,9 +90,9 @@ impl Planner<'_> {
         }
         if input.is_single_node() || is_colocated {
             let text = if is_colocated && !input.is_single_node() {
-                format!("group{by} on each shard: no group lies on two")
+                format!("HashAggregate{by} (pushed down: grouped by the shard key)")
             } else {
-                format!("group{by}")
+                format!("HashAggregate{by}")
             };
             let mut fragment =
                 self.add_aggregate(input, &group.keys, &group.calls, AggregateMode::Single, text)?;
@@ -106,7 +107,7 @@ impl Planner<'_> {
             &group.keys,
             &group.calls,
             AggregateMode::PartialBlock,
-            format!("group{by}, a part on each shard"),
+            format!("Partial HashAggregate{by}"),
         )?;
         let width = group.keys.len() + group.state_width();
         partial.columns = (0..width as u32).collect();
@@ -140,7 +141,7 @@ impl Planner<'_> {
             mode: AggregateMode::Final,
         };
         let explain = self.explain_node(
-            || format!("put the parts of each group together{by}"),
+            || format!("Finalize HashAggregate{by}"),
             vec![partial.explain],
         );
         Fragment {

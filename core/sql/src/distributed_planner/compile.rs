@@ -2,6 +2,7 @@
 
 use super::prune::prune_shards;
 use super::{Exchange, Fragment, Location, OuterScope, Partitioning, Planner, Stage, StageKind};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan};
 use crate::operator::Comparison;
@@ -15,7 +16,7 @@ struct ExprCompiler<'a, 'p> {
     columns: &'a [ColumnId],
     on_shards: bool,
     exchanges: &'a mut Vec<Exchange>,
-    /// Whether the next subquery is the operand of IN.
+    /// Whether the next subquery is the operand of IN, so that its result should be hashed.
     is_set: bool,
 }
 
@@ -31,7 +32,7 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
         }
         let name =
             self.planner.column_info.get(*column as usize).map_or("?", |it| it.name.as_str());
-        Err(SqlError::new(format!("the planner has lost column {name}")))
+        Err(SqlError::new(SqlState::InternalError, format!("column \"{name}\" not found in subplan output")))
     }
 
     fn query(&mut self, query: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
@@ -59,7 +60,7 @@ impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ExprCompi
         planner.outer_scopes.pop();
         self.exchanges.append(&mut fragment.exchanges);
         let explain =
-            planner.explain_node(|| "for each such row:".into(), alloc::vec![fragment.explain]);
+            planner.explain_node(|| "SubPlan (runs for each outer row)".into(), alloc::vec![fragment.explain]);
         planner.subplans.push(explain);
         let outer_columns =
             (0..self.columns.len()).filter(|pos| referenced.contains(self.columns[*pos]));
@@ -141,7 +142,7 @@ impl Planner<'_> {
         self.outer_scopes = outer_scopes;
         self.in_shard_subquery = was_inside;
         let explain =
-            self.explain_node(|| "once, before the rest:".into(), alloc::vec![fragment.explain]);
+            self.explain_node(|| "InitPlan (runs once)".into(), alloc::vec![fragment.explain]);
         self.subplans.push(explain);
         self.stages.push(Stage { kind: StageKind::Local(fragment.step), is_set });
         Ok(self.stages.len() - 1)

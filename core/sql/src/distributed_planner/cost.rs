@@ -6,6 +6,12 @@ use crate::value::Type;
 use alloc::format;
 use alloc::string::String;
 
+/// Rows assumed to share each value of a column or grouping key that has no statistics.
+pub(super) const DEFAULT_ROWS_PER_VALUE: u64 = 10;
+/// An inequality is assumed to keep one row in this many, as in System R.
+pub(super) const INEQUALITY_REDUCTION: u64 = 3;
+const ROW_HEADER_BYTES: u64 = 4;
+
 /// Estimated traffic between gateway and shards. `bytes` counts row data only.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Cost {
@@ -16,6 +22,7 @@ pub(super) struct Cost {
 }
 
 impl Cost {
+    /// Adds one round trip: a request to, and a response from, each of `shards` shards.
     pub(super) fn gathered_from(self, shards: usize) -> Self {
         Self { messages: 2 * shards as u64, rounds: 1, ..self }
     }
@@ -41,7 +48,7 @@ impl Cost {
 
     pub(super) fn describe(self) -> String {
         let Self { rows, bytes, messages, rounds } = self;
-        format!("{rows} rows ({bytes} bytes, {messages} messages, {rounds} rounds)")
+        format!("rows={rows} bytes={bytes} messages={messages} round_trips={rounds}")
     }
 }
 
@@ -59,7 +66,7 @@ impl Planner<'_> {
                 Some(Type::Uuid) => 40,
                 _ => 8,
             };
-        let width = 4 + columns.iter().map(bytes).sum::<u64>();
+        let width = ROW_HEADER_BYTES + columns.iter().map(bytes).sum::<u64>();
         Cost { rows, bytes: rows.saturating_mul(width), ..Cost::default() }
     }
 }

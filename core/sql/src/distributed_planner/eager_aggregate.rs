@@ -4,6 +4,7 @@
 //! columns. A partial state with two matches is merged twice, just as its rows would have counted
 //! twice.
 
+use super::cost::DEFAULT_ROWS_PER_VALUE;
 use super::{Fragment, Location, Planner};
 use crate::error::SqlResult;
 use crate::executor::AggregateMode;
@@ -55,7 +56,7 @@ impl Planner<'_> {
         let mut partial_columns = source.columns.clone();
         partial_columns.retain(|id| above.contains(*id));
         let keys: Vec<PlanExpr> = partial_columns.iter().map(|id| Expr::Column(*id)).collect();
-        let text = "group below the join, a part on each shard".into();
+        let text = "Partial HashAggregate (eager, below the join)".into();
         let mut partial =
             self.add_aggregate(source, &keys, &group.calls, AggregateMode::Partial, text)?;
         if let Location::Shards(_, Some(partitioning)) = &mut partial.location {
@@ -69,7 +70,7 @@ impl Planner<'_> {
         }
         sources.push((
             bit,
-            Fragment { columns: partial_columns, rows: (partial.rows / 10).max(1), ..partial },
+            Fragment { columns: partial_columns, rows: (partial.rows / DEFAULT_ROWS_PER_VALUE).max(1), ..partial },
         ));
         let needed = ColumnSet::from_columns(&columns);
         let joined = self.join_greedily(sources, inputs, on, &needed, u64::MAX)?;

@@ -5,6 +5,8 @@ use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
 
+const MAX_INDENT_DEPTH: usize = 40;
+
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ExplainNode {
     pub text: String,
@@ -28,7 +30,7 @@ impl ExplainNode {
     fn write(&self, depth: usize, lines: &mut Vec<String>) {
         let child_depth = if self.text.is_empty() { depth } else { depth + 1 };
         if !self.text.is_empty() {
-            lines.push(format!("{}{}", "  ".repeat(depth.min(40)), self.text));
+            lines.push(format!("{}{}", "  ".repeat(depth.min(MAX_INDENT_DEPTH)), self.text));
         }
         self.children.iter().for_each(|it| it.write(child_depth, lines));
     }

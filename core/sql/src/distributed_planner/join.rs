@@ -1,7 +1,7 @@
 //! Distributed joins: co-located where possible, otherwise the cheapest of gather, broadcast and
 //! repartition. All exchanges pass through the gateway.
 
-use super::cost::Cost;
+use super::cost::{Cost, INEQUALITY_REDUCTION};
 use super::join_order::equi_key;
 use super::partitioning::EquiKeys;
 use super::{Exchange, Fragment, Location, Partitioning, Planner, Stage, StageKind};
@@ -32,11 +32,11 @@ pub enum JoinStrategy {
     Gateway,
     /// One side goes to all shards of the other.
     Broadcast,
-    /// Each row of one side goes to the shard of its partners.
+    /// One side is repartitioned to match the sharding of the other.
     Repartition,
-    /// Each row of both sides goes to a shard by the key.
+    /// Both sides are hash-partitioned on the join key.
     DualRepartition,
-    /// One side is sent, and the other looks its keys up in an index.
+    /// One side is sent to the shards of the other, which look up its keys in an index.
     Lookup,
 }
 
@@ -66,12 +66,12 @@ impl JoinMovement {
 
     fn description(self) -> &'static str {
         match self {
-            Self::Gather => "join at the gateway",
-            Self::BroadcastRight => "send the right side to every shard",
-            Self::BroadcastLeft => "send the left side to every shard",
-            Self::RepartitionRight => "send each row of the right side to its partners' shard",
-            Self::RepartitionLeft => "send each row of the left side to its partners' shard",
-            Self::RepartitionBoth(..) => "send each row of both sides to a shard by the key",
+            Self::Gather => "gather both inputs at the gateway",
+            Self::BroadcastRight => "broadcast the right input",
+            Self::BroadcastLeft => "broadcast the left input",
+            Self::RepartitionRight => "repartition the right input",
+            Self::RepartitionLeft => "repartition the left input",
+            Self::RepartitionBoth(..) => "repartition both inputs",
         }
     }
 }
@@ -136,10 +136,10 @@ impl Planner<'_> {
                 let lookup = self.choose_lookup(&left, &right, &equi_keys, join_type, movement);
                 (left, right) = self.move_inputs(left, right, &equi_keys, movement, &required);
                 match (lookup, movement) {
-                    (Some(by), JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft) => {
-                        self.use_lookup_scan(&mut right, &left, by);
+                    (Some(lookup), JoinMovement::BroadcastLeft | JoinMovement::RepartitionLeft) => {
+                        self.use_lookup_scan(&mut right, &left, lookup);
                     }
-                    (Some(by), _) => self.use_lookup_scan(&mut left, &right, by),
+                    (Some(lookup), _) => self.use_lookup_scan(&mut left, &right, lookup),
                     (None, _) => {}
                 }
                 self.colocation(&left, &right, &equi_keys, join_type).unwrap_or(Location::Gateway)
@@ -153,7 +153,7 @@ impl Planner<'_> {
         // The right input is the build side, so make it the smaller one.
         if join_type == JoinType::Inner && !equi_keys.is_empty() && left.rows < right.rows {
             core::mem::swap(&mut left, &mut right);
-            equi_keys.iter_mut().for_each(|(one, other)| core::mem::swap(one, other));
+            equi_keys.iter_mut().for_each(|(left_key, right_key)| core::mem::swap(left_key, right_key));
         }
         let columns: Vec<u32> = left.columns.iter().chain(&right.columns).copied().collect();
         let mut exchanges = core::mem::take(&mut left.exchanges);
@@ -161,9 +161,9 @@ impl Planner<'_> {
         let on_shards = self.in_shard_subquery
             || matches!(location, Location::Replicated | Location::Shards(..));
         let mut keys = Vec::with_capacity(equi_keys.len());
-        for (one, other) in &equi_keys {
-            let one = self.compile_expr(one, &left.columns, on_shards, &mut exchanges)?;
-            keys.push((one, self.compile_expr(other, &right.columns, on_shards, &mut exchanges)?));
+        for (left_key, right_key) in &equi_keys {
+            let left_key = self.compile_expr(left_key, &left.columns, on_shards, &mut exchanges)?;
+            keys.push((left_key, self.compile_expr(right_key, &right.columns, on_shards, &mut exchanges)?));
         }
         let mut residual = Vec::new();
         for condition in on.iter().filter(|it| equi_key(it, &left, &right).is_none()) {
@@ -222,23 +222,23 @@ impl Planner<'_> {
         rows: u64,
     ) -> String {
         let kind = match join_type {
-            JoinType::Inner => "join",
-            JoinType::Left => "left join",
-            JoinType::Full => "full join",
+            JoinType::Inner => "Join",
+            JoinType::Left => "Left Join",
+            JoinType::Full => "Full Join",
         };
         let location = match location {
             Location::Gateway | Location::Anywhere => "at the gateway",
-            Location::Replicated => "on one shard, which has all",
+            Location::Replicated => "on one shard (replicated inputs)",
             Location::Shards(shards, _) if shards.len() < 2 => "on one shard",
             Location::Shards(..) => "on each shard",
         };
         let on: Vec<String> = on.iter().map(|it| format_expr(it, self.column_info)).collect();
         let on = if on.is_empty() {
-            "of all with all".into()
+            "cross product".into()
         } else {
-            format!("on {}", on.join(" AND "))
+            on.join(" AND ")
         };
-        format!("{kind} {location} {on}, about {rows} rows")
+        format!("{kind} {location}: {on} (rows={rows})")
     }
 
     fn estimate_join_output(
@@ -253,7 +253,7 @@ impl Planner<'_> {
         for condition in on {
             rows = rows.min(self.estimate_join_rows(left.rows, right.rows, condition));
         }
-        rows = on.iter().skip(1).fold(rows, |rows, _| rows / 3);
+        rows = on.iter().skip(1).fold(rows, |rows, _| rows / INEQUALITY_REDUCTION);
         // Leave headroom for cost arithmetic.
         let rows = rows.min(1 << 40);
         match join_type {
@@ -353,7 +353,7 @@ impl Planner<'_> {
     }
 
     /// Minimizes bytes sent, then round trips. Records rejected candidates for EXPLAIN.
-    #[expect(clippy::too_many_arguments, reason = "all of it decides")]
+    #[expect(clippy::too_many_arguments, reason = "every argument is an input to the cost model")]
     fn choose_movement(
         &self,
         left: &Fragment,
@@ -450,7 +450,7 @@ impl Planner<'_> {
         if self.explains {
             if self.forced_join.is_some() {
                 let verdict =
-                    if is_forced(best.0) { "forces" } else { "does not fit this join, so" };
+                    if is_forced(best.0) { "forces" } else { "is not applicable; using the cheapest plan" };
                 explanations.push(self.explain_node(
                     || format!("join_strategy {verdict}: {}", best.0.description()),
                     Vec::new(),
@@ -462,7 +462,7 @@ impl Planner<'_> {
                 estimated_rows: 0,
                 stage: None,
                 text: format!(
-                    "not: {}: about {} would travel, not {} bytes",
+                    "Rejected: {} ({}; chosen plan: bytes={})",
                     movement.description(),
                     cost.describe(),
                     best.1.bytes
@@ -520,7 +520,7 @@ impl Planner<'_> {
         }
     }
 
-    /// Broadcasts gateway rows, or repartitions them if `split` is set.
+    /// Broadcasts gateway rows, or distributes them by the given partitioning over the given shards.
     fn add_exchange(
         &mut self,
         rows: Fragment,
@@ -535,12 +535,12 @@ impl Planner<'_> {
             }
         };
         let (location, split, text) = match split {
-            None => (Location::Replicated, None, "send all of them to each shard"),
+            None => (Location::Replicated, None, "Broadcast"),
             Some((by, shards)) => {
                 let pos = |id| rows.columns.iter().position(|it| it == id).unwrap_or(0);
                 let columns = by.columns.iter().map(pos).collect();
                 let split = (Sharding { columns, rule: by.rule.clone() }, self.shards);
-                (Location::Shards(shards, Some(by)), Some(split), "send each of them to one shard")
+                (Location::Shards(shards, Some(by)), Some(split), "Repartition")
             }
         };
         let explain = self.explain_node(|| text.into(), vec![rows.explain]);

@@ -1,5 +1,6 @@
 //! Greedy left-deep join ordering, starting from the smallest input.
 
+use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
 use super::{Fragment, Planner};
 use crate::error::SqlResult;
 use crate::executor::JoinType;
@@ -9,6 +10,7 @@ use alloc::vec::Vec;
 
 struct JoinPredicate<'e> {
     condition: &'e PlanExpr,
+    /// Bit `i` is set if the condition references join input `i`.
     input_mask: u128,
     is_equality: bool,
 }
@@ -110,10 +112,10 @@ impl Planner<'_> {
 
     pub(super) fn estimate_join_rows(&self, left: u64, right: u64, condition: &PlanExpr) -> u64 {
         let pairs = left.saturating_mul(right);
-        let Expr::Compare(Comparison::Equal, operands) = condition else { return pairs / 3 };
+        let Expr::Compare(Comparison::Equal, operands) = condition else { return pairs / INEQUALITY_REDUCTION };
         let distinct_count = |expr: &PlanExpr, rows: u64| match expr {
             Expr::Column(id) => self.estimate_distinct(*id, rows),
-            _ => (rows / 10).max(1),
+            _ => (rows / DEFAULT_ROWS_PER_VALUE).max(1),
         };
         pairs / distinct_count(&operands.0, left).max(distinct_count(&operands.1, right)).max(1)
     }

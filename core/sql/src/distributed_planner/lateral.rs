@@ -1,6 +1,7 @@
 //! Planning of LATERAL, DISTINCT ON and `generate_series`.
 
 use super::{Fragment, Location, Planner};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::PhysicalPlan;
 use crate::plan::{
@@ -12,6 +13,11 @@ use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
 
+/// Rows that a lateral subquery is assumed to return for each outer row.
+const LATERAL_FANOUT: u64 = 4;
+/// Assumed length of a series whose bounds are not constant.
+const DEFAULT_SERIES_ROWS: u64 = 100;
+
 impl Planner<'_> {
     /// Runs on shards if all tables of the subquery are co-located with the outer row.
     pub(super) fn lateral(
@@ -19,6 +25,7 @@ impl Planner<'_> {
         lateral: &LateralJoin,
         needed: &ColumnSet,
     ) -> SqlResult<Fragment> {
+    // Wrapping the right side in EXISTS reuses the planning of correlated subqueries.
         let query: PlanExpr = Expr::Exists(Box::new(lateral.right.clone()));
         let required = Self::required_columns(needed, [&query]);
         let mut fragment = self.plan_node(&lateral.left, &required)?;
@@ -26,14 +33,14 @@ impl Planner<'_> {
             fragment = self.gather(fragment, &required);
         }
         let Expr::Exists(right) = self.compile_for(&query, &mut fragment)? else {
-            return Err(SqlError::new("the planner has lost a query for each row"));
+            return Err(SqlError::new(SqlState::InternalError, "LATERAL subquery did not compile to a subplan"));
         };
         let width = lateral.right.columns.len();
         fragment.columns.extend(&lateral.right.columns);
-        fragment.rows = fragment.rows.saturating_mul(4);
+        fragment.rows = fragment.rows.saturating_mul(LATERAL_FANOUT);
         let child = core::mem::take(&mut fragment.explain);
         fragment.explain =
-            self.explain_node(|| "each row with those of its query".into(), vec![child]);
+            self.explain_node(|| "Nested Loop (lateral)".into(), vec![child]);
         fragment.step = PhysicalPlan::Lateral(fragment.step.into(), right, width, lateral.outer);
         Ok(fragment)
     }
@@ -63,11 +70,11 @@ impl Planner<'_> {
             }
             let pos = |id: &ColumnId| fragment.columns.iter().position(|it| it == id);
             let Some(positions) = keys.iter().map(pos).collect::<Option<Vec<usize>>>() else {
-                return Err(SqlError::new("the planner has lost a column of DISTINCT ON"));
+                return Err(SqlError::new(SqlState::InternalError, "DISTINCT ON column not found in subplan output"));
             };
             let child = core::mem::take(&mut fragment.explain);
             fragment.explain =
-                self.explain_node(|| "the first row of each kind".into(), vec![child]);
+                self.explain_node(|| "Unique (DISTINCT ON)".into(), vec![child]);
             fragment.step = PhysicalPlan::DistinctOn(fragment.step.into(), positions);
             if !is_last {
                 fragment = self.gather(fragment, &required);
@@ -88,12 +95,12 @@ impl Planner<'_> {
                 Expr::Literal(Value::Integer(to)),
                 Expr::Literal(Value::Integer(by)),
             ] => from.abs_diff(*to) / by.unsigned_abs().max(1) + 1,
-            _ => 100,
+            _ => DEFAULT_SERIES_ROWS,
         };
         let text = || {
             let [from, to, _] = args;
             format!(
-                "numbers from {} to {}",
+                "Function Scan on generate_series({}, {})",
                 format_expr(from, self.column_info),
                 format_expr(to, self.column_info)
             )

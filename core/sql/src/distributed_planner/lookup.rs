@@ -12,7 +12,7 @@ use crate::shard::{AccessPath, Sharding};
 use alloc::format;
 use alloc::vec;
 
-/// Whether `step` yields nothing on a shard that receives no rows of stage `keys`.
+/// Whether `plan` yields nothing on a shard that receives no rows of stage `key_stage`.
 fn is_empty_without_keys(step: &PhysicalPlan, keys: usize) -> bool {
     match step {
         PhysicalPlan::Scan(_, AccessPath::Batch { stage, .. }) => *stage == keys,
@@ -36,8 +36,8 @@ fn is_empty_without_keys(step: &PhysicalPlan, keys: usize) -> bool {
     }
 }
 
-/// Whether an index-only scan suffices. Writes and locking reads need row IDs, and a lagging index
-/// never qualifies.
+/// Whether an index-only scan suffices. Writes and locking reads need row IDs, which the index
+/// lacks. An asynchronously maintained index may be stale, so it never qualifies.
 fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &ColumnSet) -> bool {
     let has = |pos: usize| index.references_column(pos) || table.sharding.columns.contains(&pos);
     index.scope == IndexScope::Global
@@ -46,7 +46,7 @@ fn is_covering(table: &Table, index: &Index, columns: &[ColumnId], needed: &Colu
 }
 
 impl Exchange {
-    /// Whether shards that receive no rows can skip `step`.
+    /// Whether shards that receive no rows can skip `plan`.
     #[must_use]
     pub fn prunes_shards(&self, step: &PhysicalPlan) -> bool {
         self.repartition.is_some() && is_empty_without_keys(step, self.stage)
@@ -93,9 +93,9 @@ impl Planner<'_> {
             index_scan.rows =
                 conditions.iter().fold(scan.rows, |rows, it| self.estimate_filtered_rows(rows, it));
             index_scan.explain =
-                self.explain_node(|| format!("read the global index {}", index.name), vec![]);
+                self.explain_node(|| format!("Global Index Scan using {}", index.name), vec![]);
             if is_covering(table, index, &scan.columns, needed) {
-                index_scan.explain.text += " alone: it has all columns that are needed";
+                index_scan.explain.text += " (index only)";
                 *scan = index_scan;
                 break;
             }
@@ -113,7 +113,7 @@ impl Planner<'_> {
                 table.name.clone(),
                 AccessPath::Batch { index: pos, stage, key_positions: vec![0] },
             );
-            let text = || format!("read {} on the shards that {} names", table.name, index.name);
+            let text = || format!("Index Lookup on {} (shards located by {})", table.name, index.name);
             scan.explain = self.explain_node(text, vec![index_scan.explain]);
             break;
         }
@@ -163,7 +163,7 @@ impl Planner<'_> {
                 explain = &mut explain.children[0];
             }
             *explain = self.explain_node(
-                || format!("look up the keys that were sent in an index of {table}"),
+                || format!("Index Lookup on {table} (batched join keys)"),
                 vec![],
             );
         }

@@ -60,7 +60,7 @@ pub enum StageKind {
     Remote { step: Rc<PhysicalPlan>, shards: Vec<usize>, exchanges: Vec<Exchange> },
     /// Runs at the gateway.
     Local(PhysicalPlan),
-    /// Repeats the stages after `work_table` until `step` yields no rows. Outputs the rows of all
+    /// Repeats the stages after `work_table` until `physical_plan` yields no rows. Outputs the rows of all
     /// iterations.
     Iterate {
         step: PhysicalPlan,
@@ -88,6 +88,7 @@ enum Location {
     Gateway,
     /// Every shard has all rows.
     Replicated,
+    /// Spread over these shards, with the partitioning if it is known.
     Shards(Vec<usize>, Option<Partitioning>),
 }
 
@@ -214,7 +215,7 @@ impl<'p> Planner<'p> {
         } else {
             Location::Gateway
         };
-        let explain = self.explain_node(|| format!("{} rows as written", rows.len()), Vec::new());
+        let explain = self.explain_node(|| format!("Values Scan (rows={})", rows.len()), Vec::new());
         let (step, rows) = (PhysicalPlan::Values(compiled), rows.len() as u64);
         Ok(Fragment { step, columns: plan.columns.clone(), location, rows, exchanges, explain })
     }
@@ -268,7 +269,7 @@ impl<'p> Planner<'p> {
             if let Some(probe) = SubqueryProbe::from_predicates(&fragment.step, &compiled) {
                 fragment.step = PhysicalPlan::Probe(probe.into());
                 fragment.explain = self.explain_node(
-                    || "look up in a hash table, built once".into(),
+                    || "Hash Lookup (hash table built once)".into(),
                     vec![fragment.explain],
                 );
             }
@@ -278,7 +279,7 @@ impl<'p> Planner<'p> {
             let text = || {
                 let formatted =
                     conditions.iter().map(|it| super::plan::format_expr(it, self.column_info));
-                format!("filter {}", formatted.collect::<Vec<_>>().join(" AND "))
+                format!("Filter: {}", formatted.collect::<Vec<_>>().join(" AND "))
             };
             let children = core::mem::take(&mut fragment.explain);
             fragment.explain = self.explain_node(text, vec![children]);
@@ -355,13 +356,13 @@ impl<'p> Planner<'p> {
         let text = || {
             if fragment.exchanges.iter().any(|it| it.prunes_shards(&fragment.step)) {
                 return format!(
-                    "gather about {} rows from the shards that get a key",
+                    "Gather (rows={}) from the shards that own a lookup key",
                     fragment.rows
                 );
             }
             let (some, all) = (shards.len(), self.shards);
             let which = match some {
-                0 => "no shard".into(),
+                0 => "no shards".into(),
                 _ if some == all => "all shards".into(),
                 _ => {
                     let names: Vec<String> =
@@ -369,7 +370,7 @@ impl<'p> Planner<'p> {
                     names.join(", ")
                 }
             };
-            format!("gather about {} rows from {which} ({some} of {all})", fragment.rows)
+            format!("Gather (rows={}) from {which} ({some} of {all})", fragment.rows)
         };
         let mut explain = self.explain_node(text, vec![fragment.explain]);
         explain.stage = Some(self.stages.len());
@@ -404,7 +405,7 @@ impl<'p> Planner<'p> {
 }
 
 impl Fragment {
-    /// Whether rows equal on `columns` share a shard.
+    /// Whether rows that are equal on the columns accepted by `includes_column` share a shard.
     fn is_partitioned_by(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
         matches!(&self.location, Location::Shards(_, Some(partitioning)) if partitioning.is_covered_by(columns))
     }

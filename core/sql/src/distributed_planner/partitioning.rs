@@ -12,10 +12,12 @@ pub(super) struct Partitioning {
     pub(super) rule: ShardingRule,
     /// Number of columns in the key.
     width: usize,
-    /// Concatenated equivalent keys of `width` columns each. Joins add keys.
+    /// The partitioning key, followed by any keys that equi-joins have made equivalent to it.
+    /// Each key has `width` columns.
     pub(super) columns: Vec<ColumnId>,
 }
 
+/// Stands for a key column that has been projected away; matches no real column.
 const DROPPED_COLUMN: ColumnId = ColumnId::MAX;
 
 impl Partitioning {
@@ -31,7 +33,7 @@ impl Partitioning {
         self.any_key_column(part, &|id| *expr == Expr::Column(id))
     }
 
-    /// Whether `columns` include the whole key, so that rows equal on them share a shard.
+    /// Whether `includes_column` accepts the whole key, so that equal rows share a shard.
     pub(super) fn is_covered_by(&self, columns: &dyn Fn(ColumnId) -> bool) -> bool {
         (0..self.width).all(|part| self.any_key_column(part, columns))
     }

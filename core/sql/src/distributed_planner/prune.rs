@@ -13,7 +13,7 @@ use core::cell::Cell;
 /// Sorted shard indexes; `None` means all shards.
 type ShardSet = Option<Vec<usize>>;
 
-/// Prefixes beyond this budget map to every shard that they could reach.
+/// The number of key prefixes to expand. Further prefixes are not narrowed by later key columns.
 const MAX_PREFIXES: u32 = 256;
 
 pub(super) fn prune_shards(
@@ -124,14 +124,14 @@ impl Pruner<'_> {
                 }
                 _ => None,
             },
-            Expr::In(it, list, false) if is_key(it) => {
+            Expr::In(operand, list, false) if is_key(operand) => {
                 let mut candidates = Some(Vec::new());
-                for one in list {
-                    candidates = union(candidates, one.literal().and_then(equal_to));
+                for item in list {
+                    candidates = union(candidates, item.literal().and_then(equal_to));
                 }
                 candidates
             }
-            Expr::IsNull(it, false) if is_key(it) => {
+            Expr::IsNull(operand, false) if is_key(operand) => {
                 self.prune_prefix(&extended(&Value::Null), conjuncts)
             }
             Expr::And(parts) => self.prune_conjunction(prefix, parts),

@@ -1,11 +1,15 @@
 //! Recursive CTEs, planned as a loop over stages.
 
 use super::{Exchange, Fragment, Location, Planner, Stage, StageKind};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::PhysicalPlan;
 use crate::plan::{ColumnId, ColumnSet, LogicalOp, LogicalPlan, RecursiveCte};
 use alloc::vec;
 use alloc::vec::Vec;
+
+/// Iterations assumed when estimating the size of a recursive CTE, as in PostgreSQL.
+const ESTIMATED_ITERATIONS: u64 = 10;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct ActiveCte {
@@ -47,24 +51,24 @@ impl Planner<'_> {
         self.outer_scopes = outer_scopes;
         self.in_shard_subquery = was_inside;
         let iteration = self.explain_node(
-            || "and from each round's rows, until there are none:".into(),
+            || "Recursive Term (repeats until it returns no rows)".into(),
             vec![next.explain],
         );
         let explain =
-            self.explain_node(|| "rows that follow from others".into(), vec![first, iteration]);
+            self.explain_node(|| "Recursive Union".into(), vec![first, iteration]);
         Ok(self.stage_fragment(
             self.stages.len() - 1,
             &plan.columns,
-            rows.saturating_mul(10),
+            rows.saturating_mul(ESTIMATED_ITERATIONS),
             explain,
         ))
     }
 
     pub(super) fn plan_work_table(&mut self, plan: &LogicalPlan, id: u32) -> SqlResult<Fragment> {
         let Some(cte) = self.active_ctes.iter().rev().find(|it| it.id == id).copied() else {
-            return Err(SqlError::new("the planner has lost a recursive query"));
+            return Err(SqlError::new(SqlState::InternalError, "work table referenced outside its recursive CTE"));
         };
-        let explain = self.explain_node(|| "the rows of the last round".into(), Vec::new());
+        let explain = self.explain_node(|| "WorkTable Scan".into(), Vec::new());
         Ok(self.stage_fragment(cte.stage, &plan.columns, cte.rows, explain))
     }
 
@@ -97,7 +101,7 @@ impl Planner<'_> {
         Ok(self.gather(Self::project_columns(fragment, &plan.columns), &needed))
     }
 
-    /// Remote stages after `from` that do not depend on it.
+    /// Remote stages after the stage `work_table` that do not depend on it.
     fn loop_invariant_stages(&self, from: usize) -> Vec<usize> {
         let mut loop_invariant = Vec::new();
         for (pos, stage) in self.stages.iter().enumerate().skip(from + 1) {

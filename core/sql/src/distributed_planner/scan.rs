@@ -1,5 +1,6 @@
 //! Scan planning: shard pruning, index selection and selectivity estimates.
 
+use super::cost::{DEFAULT_ROWS_PER_VALUE, INEQUALITY_REDUCTION};
 use super::prune::prune_shards;
 use super::{Fragment, Location, Partitioning, Planner};
 use crate::catalog::{Index, Table};
@@ -16,9 +17,19 @@ use alloc::vec::Vec;
 
 /// Tables up to this size are scanned sequentially.
 pub const SEQ_SCAN_MAX_ROWS: u64 = 12;
+/// Bounds the quadratic search for contradictory equalities.
+const MAX_CONTRADICTION_CONJUNCTS: usize = 64;
+/// A longer IN list can use an index only if all its items are literals.
+const MAX_NON_LITERAL_IN_LIST: usize = 64;
+/// Index score of a key column restricted to one value. Each range bound scores 1.
+const EQUALITY_SCORE: u32 = 4;
+/// Index score of a key column restricted to a list of values.
+const IN_LIST_SCORE: u32 = 3;
 
 enum Bounds {
+/// The column equals one of these values.
     Equal(Vec<PlanExpr>),
+    /// Each bound holds one expression, or none if that end is unbounded.
     Between(Vec<PlanExpr>, Vec<PlanExpr>),
 }
 
@@ -34,7 +45,7 @@ pub(super) fn implies_index_predicate(
 /// Whether one column is equated with two different constants.
 fn is_contradictory(conditions: &[PlanExpr]) -> bool {
     let mut equalities = Vec::new();
-    for condition in conditions.iter().take(64) {
+    for condition in conditions.iter().take(MAX_CONTRADICTION_CONJUNCTS) {
         if let Expr::Compare(Comparison::Equal, operands) = condition
             && let (Expr::Column(id), Expr::Literal(value)) = &**operands
         {
@@ -76,7 +87,7 @@ impl Planner<'_> {
             && shards.is_empty()
         {
             let explain = self.explain_node(
-                || format!("nothing: no shard of {} can have such a row", table.name),
+                || format!("Empty Result (all shards of {} pruned)", table.name),
                 Vec::new(),
             );
             let (step, columns) = (PhysicalPlan::Values(Vec::new()), columns.to_vec());
@@ -97,13 +108,13 @@ impl Planner<'_> {
         };
         let text = || {
             let method = match &access {
-                AccessPath::FullScan => "row by row".into(),
+                AccessPath::FullScan => "Seq Scan".into(),
                 AccessPath::Index(pos, _) | AccessPath::Batch { index: pos, .. } => {
-                    format!("by index {}", table.indexes[*pos].name)
+                    format!("Index Scan using {}", table.indexes[*pos].name)
                 }
             };
             let sharding = table.describe_sharding();
-            format!("read {} {method}, about {rows} rows, sharded by {sharding}", table.name)
+            format!("{method} on {} (rows={rows}), sharded by {sharding}", table.name)
         };
         let explain = self.explain_node(text, Vec::new());
         let step = PhysicalPlan::Scan(table.name.clone(), access);
@@ -129,21 +140,20 @@ impl Planner<'_> {
         columns: &[ColumnId],
         conditions: &[PlanExpr],
     ) -> SqlResult<AccessPath> {
-        let mut best = (0, 0, Vec::new());
+        let (mut best_score, mut best_index, mut best_ranges) = (0, 0, Vec::new());
         for (pos, index) in table.indexes.iter().enumerate() {
             let (score, ranges) = self.index_ranges(index, columns, conditions);
             // A partial index is selective even without key bounds.
             let score = score + u32::from(index.partial.is_some());
-            if score > best.0 && implies_index_predicate(index, columns, conditions) {
-                best = (score, pos, ranges);
+            if score > best_score && implies_index_predicate(index, columns, conditions) {
+                (best_score, best_index, best_ranges) = (score, pos, ranges);
             }
         }
-        let (score, pos, ranges) = best;
-        if score == 0 {
+        if best_score == 0 {
             return Ok(AccessPath::FullScan);
         }
-        let mut compiled = Vec::with_capacity(ranges.len());
-        for (equal, low, high) in ranges {
+        let mut compiled = Vec::with_capacity(best_ranges.len());
+        for (equal, low, high) in best_ranges {
             let mut compile = |exprs: &[PlanExpr]| -> SqlResult<Vec<PhysicalExpr>> {
                 self.compile_exprs(exprs, &[], self.in_shard_subquery, &mut Vec::new())
             };
@@ -153,11 +163,11 @@ impl Planner<'_> {
                 high: compile(&high)?,
             });
         }
-        Ok(AccessPath::Index(pos, compiled))
+        Ok(AccessPath::Index(best_index, compiled))
     }
 
     /// Returns a score (0 is useless) and ranges as (equality prefix, low, high).
-    #[expect(clippy::type_complexity, reason = "the parts go into one place only")]
+    #[expect(clippy::type_complexity, reason = "the only caller destructures the result")]
     fn index_ranges(
         &self,
         index: &Index,
@@ -168,18 +178,18 @@ impl Planner<'_> {
         for (pos, column) in index.columns.iter().enumerate() {
             let known =
                 conditions.iter().filter_map(|it| self.bounds(columns[*column], columns, it));
-            let mut range = (Vec::new(), Vec::new());
+            let (mut lower_bound, mut upper_bound) = (Vec::new(), Vec::new());
             let mut values = None;
             for bounds in known {
                 match bounds {
                     Bounds::Equal(list) => values = Some(list),
                     Bounds::Between(low, high) => {
-                        range.0 = if low.is_empty() { range.0 } else { low };
-                        range.1 = if high.is_empty() { range.1 } else { high };
+                        lower_bound = if low.is_empty() { lower_bound } else { low };
+                        upper_bound = if high.is_empty() { upper_bound } else { high };
                     }
                 }
             }
-            let prefix_score = 4 * pos as u32;
+            let prefix_score = EQUALITY_SCORE * pos as u32;
             match values {
                 Some(mut list) if list.len() == 1 => equal.append(&mut list),
                 Some(list) => {
@@ -187,21 +197,21 @@ impl Planner<'_> {
                         let equal = equal.iter().cloned().chain([value]).collect();
                         (equal, Vec::new(), Vec::new())
                     };
-                    return (prefix_score + 3, list.into_iter().map(point_range).collect());
+                    return (prefix_score + IN_LIST_SCORE, list.into_iter().map(point_range).collect());
                 }
-                None if range.0.is_empty() && range.1.is_empty() => {
+                None if lower_bound.is_empty() && upper_bound.is_empty() => {
                     return (prefix_score, vec![(equal, Vec::new(), Vec::new())]);
                 }
                 None => {
                     let score = prefix_score
-                        + u32::from(!range.0.is_empty())
-                        + u32::from(!range.1.is_empty());
-                    return (score, vec![(equal, range.0, range.1)]);
+                        + u32::from(!lower_bound.is_empty())
+                        + u32::from(!upper_bound.is_empty());
+                    return (score, vec![(equal, lower_bound, upper_bound)]);
                 }
             }
         }
         (
-            4 * index.columns.len() as u32 + u32::from(index.unique),
+            EQUALITY_SCORE * index.columns.len() as u32 + u32::from(index.unique),
             vec![(equal, Vec::new(), Vec::new())],
         )
     }
@@ -251,7 +261,7 @@ impl Planner<'_> {
                 // A value that is listed twice is looked up once.
                 let mut unique: Vec<PlanExpr> = Vec::with_capacity(list.len());
                 for value in list {
-                    if list.len() > 64 && value.literal().is_none() {
+                    if list.len() > MAX_NON_LITERAL_IN_LIST && value.literal().is_none() {
                         return None;
                     }
                     if !unique.contains(value) {
@@ -269,19 +279,20 @@ impl Planner<'_> {
     }
 
     pub(super) fn estimate_filtered_rows(&self, rows: u64, condition: &PlanExpr) -> u64 {
+    // Without statistics, the divisors follow System R (Selinger et al., 1979).
         let remaining = match condition {
             Expr::Literal(_) => rows,
             Expr::Compare(Comparison::Equal, operands) => {
                 let column =
                     |expr: &PlanExpr| if let Expr::Column(id) = expr { Some(*id) } else { None };
                 let id = column(&operands.0).or(column(&operands.1));
-                id.map_or(rows / 10, |id| rows / self.estimate_distinct(id, rows))
+                id.map_or(rows / DEFAULT_ROWS_PER_VALUE, |id| rows / self.estimate_distinct(id, rows))
             }
             Expr::Compare(Comparison::NotEqual, _) | Expr::IsNull(_, true) => rows,
-            Expr::Compare(..) => rows / 3,
+            Expr::Compare(..) => rows / INEQUALITY_REDUCTION,
             Expr::Between(_, false) | Expr::Like(..) => rows / 4,
-            Expr::In(_, list, false) => (rows / 10).saturating_mul(list.len() as u64).min(rows),
-            Expr::IsNull(..) => rows / 10,
+            Expr::In(_, list, false) => (rows / DEFAULT_ROWS_PER_VALUE).saturating_mul(list.len() as u64).min(rows),
+            Expr::IsNull(..) => rows / DEFAULT_ROWS_PER_VALUE,
             Expr::And(parts) => {
                 parts.iter().fold(rows, |rows, it| self.estimate_filtered_rows(rows, it))
             }
@@ -302,7 +313,7 @@ impl Planner<'_> {
             if table.sharding.rule == ShardingRule::Reference { self.shards as u64 } else { 1 };
         let total: u64 = self.sizes.get(&table.name).map_or(0, |it| it.iter().sum()) / copies;
         let seen = self.statistics.get(&table.name).and_then(|it| it.distinct_count(*column));
-        if table.is_unique(*column) { total } else { seen.unwrap_or(total / 10).min(total) }.max(1)
+        if table.is_unique(*column) { total } else { seen.unwrap_or(total / DEFAULT_ROWS_PER_VALUE).min(total) }.max(1)
     }
 
     pub(super) fn required_columns<'e>(

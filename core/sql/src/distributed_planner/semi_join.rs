@@ -53,8 +53,8 @@ impl Planner<'_> {
     ) -> SqlResult<Fragment> {
         let (max_rows, keys) = (left.rows, self.plan_distinct(&semi.keys)?);
         let (join_type, text) = match semi.is_anti {
-            true => (JoinType::Left, "anti join: the rows that found no key"),
-            false => (JoinType::Inner, "semi join: the rows that found a key"),
+            true => (JoinType::Left, "Anti Join"),
+            false => (JoinType::Inner, "Semi Join"),
         };
         let mut fragment = self.plan_join(left, keys, &semi.on, join_type, required, u64::MAX)?;
         if semi.is_anti {

@@ -2,6 +2,7 @@
 
 use super::recursive::push_limit_into_cte;
 use super::{Fragment, Location, Planner};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{PhysicalPlan, SortColumn};
 use crate::parse::ast::{SetKind, SetOperator};
@@ -36,7 +37,7 @@ impl Planner<'_> {
         let mut sort_columns = Vec::with_capacity(keys.len());
         for key in keys {
             let Some(pos) = fragment.columns.iter().position(|it| *it == key.column) else {
-                return Err(SqlError::new("the planner has lost a column of ORDER BY"));
+                return Err(SqlError::new(SqlState::InternalError, "ORDER BY column not found in subplan output"));
             };
             sort_columns.push(SortColumn {
                 pos,
@@ -51,8 +52,8 @@ impl Planner<'_> {
                 if key.descending { format!("{name} DESC") } else { name.into() }
             };
             let keys: Vec<String> = keys.iter().map(name).collect();
-            let first = limit.map_or_else(String::new, |limit| format!("the first {limit} "));
-            format!("sort {first}by {}", keys.join(", "))
+            let first = limit.map_or_else(String::new, |limit| format!("Top-{limit} "));
+            format!("{first}Sort by {}", keys.join(", "))
         };
         let explain = self.explain_node(text, vec![fragment.explain]);
         let count = limit.map(|it| usize::try_from(it).unwrap_or(usize::MAX));
@@ -90,7 +91,7 @@ impl Planner<'_> {
                     fragment.step = PhysicalPlan::Limit(fragment.step.into(), 0, Some(fetch));
                     let shards = self.shards as u64;
                     fragment.rows = fragment.rows.min(fetch.saturating_mul(shards));
-                    let text = || format!("the first {fetch} of each shard");
+                    let text = || format!("Limit {fetch} per shard");
                     fragment.explain = self.explain_node(text, vec![fragment.explain]);
                 }
                 fragment = self.gather(fragment, needed);
@@ -100,8 +101,8 @@ impl Planner<'_> {
         fragment.step = PhysicalPlan::Limit(fragment.step.into(), skip, count);
         fragment.rows = fragment.rows.saturating_sub(skip).min(count.unwrap_or(u64::MAX));
         let text = || match count {
-            Some(count) => format!("skip {skip} rows, give {count}"),
-            None => format!("skip {skip} rows"),
+            Some(count) => format!("Limit {count} Offset {skip}"),
+            None => format!("Offset {skip}"),
         };
         fragment.explain = self.explain_node(text, vec![fragment.explain]);
         Ok(fragment)
@@ -123,7 +124,7 @@ impl Planner<'_> {
     }
 
     pub(super) fn add_distinct(&self, fragment: Fragment) -> Fragment {
-        let explain = self.explain_node(|| "each row once".into(), vec![fragment.explain]);
+        let explain = self.explain_node(|| "Unique".into(), vec![fragment.explain]);
         Fragment { step: PhysicalPlan::Distinct(fragment.step.into()), explain, ..fragment }
     }
 
@@ -163,11 +164,11 @@ impl Planner<'_> {
         let children = fragments.iter_mut().map(|it| core::mem::take(&mut it.explain)).collect();
         let text = || {
             let kind = match operator.kind {
-                SetKind::Union => "the rows of either",
-                SetKind::Except => "the rows of the first without the others'",
-                SetKind::Intersect => "the rows that all have",
+                SetKind::Union => "Union",
+                SetKind::Except => "Except",
+                SetKind::Intersect => "Intersect",
             };
-            if operator.all { kind.into() } else { format!("{kind}, each once") }
+            if operator.all { format!("{kind} All") } else { kind.into() }
         };
         let explain = self.explain_node(text, children);
         let step = PhysicalPlan::Set(operator, fragments.into_iter().map(|it| it.step).collect());

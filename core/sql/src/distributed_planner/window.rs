@@ -1,4 +1,5 @@
-//! Window functions run on shards if no partition spans two, otherwise at the gateway.
+//! Window functions run on the shards if each window partition is on a single shard, and
+//! otherwise at the gateway.
 
 use super::{Fragment, Planner};
 use crate::error::SqlResult;
@@ -60,9 +61,9 @@ impl Planner<'_> {
         }
         let added = plan.columns.len() - input.columns.len();
         fragment.columns.extend(&plan.columns[plan.columns.len() - added..]);
-        let where_ = if is_colocated { " on each shard: no partition lies on two" } else { "" };
+        let where_ = if is_colocated { " (pushed down: partitioned by the shard key)" } else { "" };
         let child = core::mem::take(&mut fragment.explain);
-        fragment.explain = self.explain_node(|| format!("window functions{where_}"), vec![child]);
+        fragment.explain = self.explain_node(|| format!("WindowAgg{where_}"), vec![child]);
         fragment.step = PhysicalPlan::Window(fragment.step.into(), windows);
         Ok(fragment)
     }

@@ -5,6 +5,7 @@ use super::variance::Moments;
 use super::{
     Executor, KeyInterner, PhysicalExpr, PhysicalPlan, RowBlock, RowFlow, RowRef, RowSink,
 };
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
@@ -14,6 +15,9 @@ use alloc::boxed::Box;
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+
+/// Bytes of `string_agg` output that count as one value against the memory limit.
+const TEXT_BYTES_PER_VALUE: usize = 16;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct HashAggregate {
@@ -54,11 +58,9 @@ pub struct PhysicalAggregate {
 #[derive(Clone, Debug)]
 pub(super) enum Accumulator {
     Count(i64),
-    /// Count, sum of integers, sum of doubles.
+    /// Integers are summed exactly, apart from doubles; `float_sum` is `None` until the first double.
     Sum(i64, i128, Option<f64>),
-    /// Count and sum.
     DecimalSum(i64, Decimal),
-    /// Count and sum.
     IntervalSum(i64, Interval),
     /// The minimum, maximum or first value so far.
     Selected(Option<Value>),
@@ -122,9 +124,9 @@ impl Executor<'_> {
         visit: &mut RowSink<'_>,
     ) -> SqlResult<RowFlow> {
         let (groups, mut row) = (self.build_groups(group)?, Vec::new());
-        for number in 0..groups.count {
+        for group_id in 0..groups.count {
             row.clear();
-            self.write_group(group, &groups, number, &mut row)?;
+            self.write_group(group, &groups, group_id, &mut row)?;
             if visit(RowRef::transient(&row))? == RowFlow::Stop {
                 return Ok(RowFlow::Stop);
             }
@@ -138,8 +140,8 @@ impl Executor<'_> {
             group.calls.iter().fold(group.keys.len(), |sum, it| sum + it.function.state_width());
         self.charge_memory(groups.count * width)?;
         let mut values = Vec::with_capacity(groups.count * width);
-        for number in 0..groups.count {
-            self.write_group(group, &groups, number, &mut values)?;
+        for group_id in 0..groups.count {
+            self.write_group(group, &groups, group_id, &mut values)?;
         }
         Ok(RowBlock { len: groups.count, width, values })
     }
@@ -159,13 +161,13 @@ impl Executor<'_> {
         &self,
         group: &HashAggregate,
         groups: &GroupStates,
-        number: usize,
+        group_id: usize,
         row: &mut Vec<Value>,
     ) -> SqlResult<()> {
-        for value in &groups.keys[number * group.keys.len()..][..group.keys.len()] {
+        for value in &groups.keys[group_id * group.keys.len()..][..group.keys.len()] {
             row.push(value.clone());
         }
-        for (call, state) in group.calls.iter().zip(&groups.states[number * group.calls.len()..]) {
+        for (call, state) in group.calls.iter().zip(&groups.states[group_id * group.calls.len()..]) {
             if group.mode.is_partial() {
                 state.write_partial(call.function, row);
             } else {
@@ -181,7 +183,7 @@ impl Executor<'_> {
         self.execute(&group.input, &mut |row| {
             let mut first = 0;
             if !group.keys.is_empty() {
-                let (number, is_new) = if group.mode == AggregateMode::Final {
+                let (group_id, is_new) = if group.mode == AggregateMode::Final {
                     keys.intern(row.values.get(..group.keys.len()).ok_or_else(truncated_partial)?)
                 } else {
                     key.clear();
@@ -193,7 +195,7 @@ impl Executor<'_> {
                 if is_new {
                     groups.grow(self, group, 1)?;
                 }
-                first = number * group.calls.len();
+                first = group_id * group.calls.len();
             }
             let states = &mut groups.states[first..];
             if group.mode == AggregateMode::Final {
@@ -254,7 +256,7 @@ impl Executor<'_> {
                 None => text.push(','),
             }
             *text += &value;
-            return self.charge_memory(1 + value.len() / 16);
+            return self.charge_memory(1 + value.len() / TEXT_BYTES_PER_VALUE);
         }
         state.add(call.function, value, self.dialect)
     }
@@ -335,17 +337,17 @@ impl Accumulator {
                 *count += 1;
                 *total = total
                     .checked_add(interval)
-                    .ok_or_else(|| SqlError::new("this sum is out of range"))?;
+                    .ok_or_else(|| SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range"))?;
             }
             Self::Sum(count, int_sum, real) => {
                 let number = match value {
                     Value::Text(_) | Value::Boolean(_) if !dialect.is_sqlite() => {
                         let message = format!(
-                            "{} takes numbers, not {}",
+                            "function {} requires a numeric argument, found \"{}\"",
                             function.name(),
                             value.to_text(dialect)
                         );
-                        return Err(SqlError::new(message));
+                        return Err(SqlError::new(SqlState::UndefinedFunction, message));
                     }
                     value => coerce_to_number(&value),
                 };
@@ -412,6 +414,7 @@ impl Accumulator {
     }
 
     fn merge(&mut self, function: Aggregate, partial: &[Value]) -> SqlResult<()> {
+    // A two-column state is (count, value). In a one-column state, `first` is also `last`.
         let (Some(first), Some(last)) = (partial.first(), partial.last()) else {
             return Err(truncated_partial());
         };
@@ -420,11 +423,12 @@ impl Accumulator {
             self.add(function, last.clone(), Dialect::Postgres)?;
             if let (
                 Self::IntervalSum(count, _) | Self::DecimalSum(count, _),
-                Value::Integer(more),
+                Value::Integer(partial_count),
                 2,
             ) = (self, first, partial.len())
             {
-                *count += more - 1;
+            // `add` has already counted one row.
+                *count += partial_count - 1;
             }
             return Ok(());
         }
@@ -434,13 +438,13 @@ impl Accumulator {
             Self::Sketch(sketch) => sketch.merge(last),
             Self::Moments(moments) => moments.merge(partial)?,
             Self::Count(count) => {
-                if let Value::Integer(more) = first {
-                    *count += more;
+                if let Value::Integer(partial_count) = first {
+                    *count += partial_count;
                 }
             }
             Self::Sum(count, int_sum, real) => {
-                if let (Value::Integer(more), 2) = (first, partial.len()) {
-                    *count += more;
+                if let (Value::Integer(partial_count), 2) = (first, partial.len()) {
+                    *count += partial_count;
                 } else {
                     *count += i64::from(!last.is_null());
                 }
@@ -484,9 +488,7 @@ impl Accumulator {
                     _ => match i64::try_from(*int_sum) {
                         Ok(int_sum) => Value::Integer(int_sum),
                         Err(_) => {
-                            return Err(SqlError::new(format!(
-                                "the sum {int_sum} is out of range"
-                            )));
+                            return Err(SqlError::new(SqlState::NumericValueOutOfRange, "bigint out of range"));
                         }
                     },
                 }
@@ -507,7 +509,7 @@ impl Accumulator {
 }
 
 fn truncated_partial() -> SqlError {
-    SqlError::new("a shard sent less than was asked for")
+    SqlError::new(SqlState::InternalError, "partial aggregate state has too few columns")
 }
 
 fn mean(total: &Decimal, count: i64) -> SqlResult<Value> {

@@ -51,7 +51,8 @@ impl ChunkSelection<'_> {
     }
 }
 
-/// Branch-free, because matches are unpredictable.
+/// Positions of the items that differ from `excluded`. Branch-free, because matches are
+/// unpredictable.
 pub(super) fn positions_except(items: &[u32], excluded: u32) -> Vec<u32> {
     let (mut selection, mut count) = (vec![0; items.len()], 0);
     let out = &mut selection[..];
@@ -73,7 +74,7 @@ impl<'b> Batch<'b> {
     }
 
     pub(super) fn width(&self) -> usize {
-        self.sides.iter().map(|side| side.width).sum()
+        self.sides.iter().map(|input| input.width).sum()
     }
 
     /// Borrows a row, or assembles it in `scratch`. Only required columns are guaranteed to be set.
@@ -190,8 +191,9 @@ pub(super) fn has_join(step: &PhysicalPlan) -> bool {
 
 type ScanVisitor<'t> = dyn FnMut(&String, &[usize]) + 't;
 
-/// Reports each full scan with the columns to store as vectors; others are read from rows.
-/// `required` lists the consumer's columns if it reads all rows.
+/// Calls `visit` with the table of each full scan and the columns worth caching as vectors.
+/// `required` lists the columns that the parent operator reads in batches; it is `None` if the
+/// parent consumes one row at a time.
 pub fn visit_scanned_columns(
     step: &PhysicalPlan,
     required: Option<&[usize]>,

@@ -1,4 +1,8 @@
 //! Assigns dense IDs to composite keys in first-seen order, one column at a time.
+//!
+//! Each column value is first encoded as an `i64` code: the value itself for a primitive type,
+//! otherwise its ID in a dictionary. An untyped interner uses dictionaries for all columns, which
+//! is slower but lets equal values of different types match.
 
 use super::KeyInterner;
 use super::column_vector::{ColumnVector, PrimitiveType, gather, is_null};
@@ -6,6 +10,12 @@ use super::join::END;
 use crate::value::Value;
 use alloc::vec;
 use alloc::vec::Vec;
+
+/// 2^64 divided by the golden ratio, for Fibonacci hashing.
+const HASH_MULTIPLIER: u64 = 0x9e37_79b9_7f4a_7c15;
+/// Limits how sparse the direct-address table may be.
+const MAX_DIRECT_SLOTS_PER_KEY: u64 = 64;
+const MAX_DIRECT_SLOTS: u64 = 1 << 24;
 
 /// One level per key column. NULL equals NULL.
 #[derive(Clone, Debug, Default)]
@@ -17,7 +27,7 @@ struct Level {
     /// If `None`, values are encoded as their ID in `values`.
     primitive_type: Option<PrimitiveType>,
     values: KeyInterner,
-    /// Direct-address table for small words with prefix 0, the common case.
+    /// Direct-address table for small codes with prefix 0, the common case.
     direct: Vec<u32>,
     /// Linear-probing table for all other keys.
     buckets: Vec<Bucket>,
@@ -36,8 +46,9 @@ struct Bucket {
 impl Level {
     #[inline(always)]
     fn find_bucket(buckets: &[Bucket], word: i64, prefix: u32) -> usize {
-        let mixed = (word as u64 ^ u64::from(prefix) << 36).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        let mixed = (word as u64 ^ u64::from(prefix) << 36).wrapping_mul(HASH_MULTIPLIER);
         let mask = buckets.len() - 1;
+        // Start at the top log2(len) bits of the hash, on both 32-bit and 64-bit targets.
         let mut pos =
             (mixed >> 32 >> mask.leading_zeros().saturating_sub(usize::BITS - 32)) as usize;
         loop {
@@ -53,7 +64,7 @@ impl Level {
     fn insert(&mut self, word: i64, prefix: u32, rows: usize) -> u32 {
         let id = self.count;
         self.count += 1;
-        if prefix == 0 && (word as u64) < (u64::from(id).max(rows as u64) * 64).min(1 << 24) {
+        if prefix == 0 && (word as u64) < (u64::from(id).max(rows as u64) * MAX_DIRECT_SLOTS_PER_KEY).min(MAX_DIRECT_SLOTS) {
             if self.direct.len() <= word as usize {
                 self.direct.resize(word as usize + 1, END);
             }
@@ -78,7 +89,7 @@ impl Level {
         id
     }
 
-    /// Resolves first-column words until one misses the direct table; returns how many.
+    /// Resolves first-column codes until one misses the direct table; returns how many.
     fn lookup_direct(&self, ids: &mut [u32], words: &[i64]) -> usize {
         let known =
             |word: &i64| self.direct.get(usize::try_from(*word).ok()?).filter(|it| **it != END);
@@ -90,7 +101,7 @@ impl Level {
         done
     }
 
-    /// Like `lookup_direct`, but inserts new words until one needs hashing.
+    /// Like `lookup_direct`, but inserts new codes until one needs hashing.
     fn intern_direct(&mut self, ids: &mut [u32], words: &[i64], insert_missing: bool) -> usize {
         let mut done = 0;
         loop {
@@ -138,8 +149,8 @@ impl Level {
 
 fn primitive_type(vector: &ColumnVector<'_>) -> Option<PrimitiveType> {
     match vector {
-        ColumnVector::Primitive(words) if words.data_type != PrimitiveType::Real => {
-            Some(words.data_type)
+        ColumnVector::Primitive(primitives) if primitives.data_type != PrimitiveType::Real => {
+            Some(primitives.data_type)
         }
         _ => None,
     }
@@ -176,7 +187,7 @@ impl BatchInterner {
         }
     }
 
-    /// Unknown keys map to `END` unless `insert_missing` is set.
+    /// Unknown keys map to `NO_ENTRY` unless `insert_missing` is set.
     pub(super) fn key_ids(
         &mut self,
         vectors: &[ColumnVector<'_>],
@@ -185,23 +196,23 @@ impl BatchInterner {
     ) -> Vec<u32> {
         let mut ids = vec![0; len];
         for (column, (level, vector)) in self.0.iter_mut().zip(vectors).enumerate() {
-            if let (Some(_), ColumnVector::Primitive(words)) = (level.primitive_type, vector) {
-                let is_plain = column == 0 && words.nulls.is_empty();
+            if let (Some(_), ColumnVector::Primitive(primitives)) = (level.primitive_type, vector) {
+                let is_plain = column == 0 && primitives.nulls.is_empty();
                 let done = if is_plain {
-                    level.intern_direct(&mut ids, &words.values, insert_missing)
+                    level.intern_direct(&mut ids, &primitives.values, insert_missing)
                 } else {
                     0
                 };
-                level.refine(&mut ids[done..], &words.values[done..], &words.nulls, insert_missing);
+                level.refine(&mut ids[done..], &primitives.values[done..], &primitives.nulls, insert_missing);
                 continue;
             }
             let dictionary = vector.small_dictionary();
             let value =
-                |pos: usize| dictionary.map_or_else(|| vector.value(pos), |it| it.1[pos].clone());
-            let count = dictionary.map_or(len, |it| it.1.len());
+                |pos: usize| dictionary.map_or_else(|| vector.value(pos), |(_, entries)| entries[pos].clone());
+            let count = dictionary.map_or(len, |(_, entries)| entries.len());
             let words: Vec<i64> =
                 (0..count).map(|pos| level.encode(value(pos), insert_missing)).collect();
-            level.refine(&mut ids, &gather(&words, dictionary.map(|it| it.0)), &[], insert_missing);
+            level.refine(&mut ids, &gather(&words, dictionary.map(|(indexes, _)| indexes)), &[], insert_missing);
         }
         ids
     }

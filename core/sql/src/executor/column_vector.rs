@@ -1,11 +1,16 @@
-//! Column vectors.
+//! Column vectors: fixed-width values stored as raw `i64`s, all others dictionary-encoded.
 
 use super::KeyInterner;
 use crate::value::{Decimal, Value};
 use alloc::borrow::Cow;
 use alloc::vec::Vec;
 
-/// Interpretation of a 64-bit word.
+/// Dictionary encoding is abandoned once the dictionary exceeds this size plus one entry for
+/// every `ROWS_PER_DICTIONARY_ENTRY` rows.
+const BASE_DICTIONARY_SIZE: usize = 256;
+const ROWS_PER_DICTIONARY_ENTRY: usize = 8;
+
+/// The SQL type that a raw `i64` represents.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum PrimitiveType {
     #[default]
@@ -15,7 +20,7 @@ pub(super) enum PrimitiveType {
     Date,
     Timestamp,
     TimestampTz,
-    /// IEEE 754 bits. The only type whose words do not sort like its values.
+    /// IEEE 754 bits. The only type whose raw integers do not sort like its values.
     Real,
 }
 
@@ -127,7 +132,7 @@ impl ColumnVector<'static> {
         let (mut keys, mut codes) = (KeyInterner::default(), Vec::new());
         for value in &values {
             let is_plain = matches!(value, Value::Text(_) | Value::Boolean(_) | Value::Null);
-            if !is_plain || keys.len() > 256 + codes.len() / 8 {
+            if !is_plain || keys.len() > BASE_DICTIONARY_SIZE + codes.len() / ROWS_PER_DICTIONARY_ENTRY {
                 return Self::from_values(values);
             }
             codes.push(keys.intern(core::slice::from_ref(value)).0 as u32);
@@ -179,22 +184,22 @@ impl ColumnVector<'static> {
 impl ColumnVector<'_> {
     fn len(&self) -> usize {
         match self {
-            Self::Primitive(words) => words.values.len(),
+            Self::Primitive(vector) => vector.values.len(),
             Self::Dictionary(codes, _) => codes.len(),
         }
     }
 
     pub(super) fn value(&self, pos: usize) -> Value {
         match self {
-            Self::Primitive(words) if is_null(&words.nulls, pos) => Value::Null,
-            Self::Primitive(words) => words.data_type.decode(words.values[pos]),
+            Self::Primitive(vector) if is_null(&vector.nulls, pos) => Value::Null,
+            Self::Primitive(vector) => vector.data_type.decode(vector.values[pos]),
             Self::Dictionary(codes, dictionary) => dictionary[codes[pos] as usize].clone(),
         }
     }
 
     pub(super) fn is_null(&self, pos: usize) -> bool {
         match self {
-            Self::Primitive(words) => is_null(&words.nulls, pos),
+            Self::Primitive(vector) => is_null(&vector.nulls, pos),
             Self::Dictionary(codes, dictionary) => dictionary[codes[pos] as usize].is_null(),
         }
     }
@@ -211,11 +216,11 @@ impl ColumnVector<'_> {
 
     pub(super) fn select(&self, selection: Option<&[u32]>) -> ColumnVector<'_> {
         match self {
-            Self::Primitive(words) => ColumnVector::Primitive(PrimitiveVector {
-                data_type: words.data_type,
-                max_abs: words.max_abs,
-                values: gather(&words.values, selection),
-                nulls: gather(&words.nulls, selection),
+            Self::Primitive(vector) => ColumnVector::Primitive(PrimitiveVector {
+                data_type: vector.data_type,
+                max_abs: vector.max_abs,
+                values: gather(&vector.values, selection),
+                nulls: gather(&vector.nulls, selection),
             }),
             Self::Dictionary(codes, dictionary) => {
                 ColumnVector::Dictionary(gather(codes, selection), Cow::Borrowed(dictionary))

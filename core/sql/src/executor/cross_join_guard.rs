@@ -5,7 +5,7 @@ use crate::error::SqlResult;
 use crate::shard::AccessPath;
 
 impl Executor<'_> {
-    /// Valid only if all rows of `step` will be consumed.
+    /// Valid only if all rows of `plan` will be consumed.
     pub(super) fn check_cross_join(&self, step: &PhysicalPlan) -> SqlResult<()> {
         match step {
             PhysicalPlan::Filter(input, _) | PhysicalPlan::Project(input, _) => {

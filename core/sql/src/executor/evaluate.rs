@@ -1,6 +1,7 @@
 //! Row-at-a-time expression evaluation.
 
 use super::{ColumnSlot, Executor, OuterRow, PhysicalExpr, ResourceMeter, RowFlow, SubPlan};
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::{BinaryOp, Comparison};
@@ -10,6 +11,13 @@ use crate::value::{
     like, negate,
 };
 use alloc::format;
+
+/// Strings of about this length or more count toward resource limits.
+const LONG_STRING_BYTES: usize = 1024;
+/// Bytes matched by LIKE that count as one row of work.
+const LIKE_BYTES_PER_ROW: u64 = 16;
+/// Bytes of a long string that count as one value against the memory limit.
+const STRING_BYTES_PER_VALUE: usize = 8;
 
 pub fn evaluate_constant(expr: &PhysicalExpr, dialect: Dialect) -> SqlResult<Value> {
     let meter = ResourceMeter::new(crate::limits::DEFAULT_WORK_LIMIT);
@@ -52,8 +60,8 @@ impl Executor<'_> {
             }
             value => {
                 let message =
-                    format!("a condition is true or false, not {}", value.to_text(self.dialect));
-                Err(SqlError::new(message))
+                    format!("condition must be type boolean, found \"{}\"", value.to_text(self.dialect));
+                Err(SqlError::new(SqlState::DatatypeMismatch, message))
             }
         }
     }
@@ -72,12 +80,12 @@ impl Executor<'_> {
             }
             Expr::And(parts) => return self.short_circuit(parts, row, false),
             Expr::Or(parts) => return self.short_circuit(parts, row, true),
-            Expr::Not(it) => self.evaluate_predicate(it, row)?.map(|truth| !truth),
-            Expr::IsNull(it, negated) => {
-                Some(self.evaluate_ref(it, row, &mut a)?.is_null() != *negated)
+            Expr::Not(operand) => self.evaluate_predicate(operand, row)?.map(|truth| !truth),
+            Expr::IsNull(operand, negated) => {
+                Some(self.evaluate_ref(operand, row, &mut a)?.is_null() != *negated)
             }
-            Expr::IsTruth(it, truth, negated) => {
-                Some((self.evaluate_predicate(it, row)? == Some(*truth)) != *negated)
+            Expr::IsTruth(operand, truth, negated) => {
+                Some((self.evaluate_predicate(operand, row)? == Some(*truth)) != *negated)
             }
             Expr::IsDistinct(operands, negated) => {
                 let one = self.evaluate_ref(&operands.0, row, &mut a)?;
@@ -102,28 +110,28 @@ impl Executor<'_> {
                 };
                 negate_if(within, *negated)
             }
-            Expr::In(it, list, negated) => {
+            Expr::In(operand, list, negated) => {
                 if list.is_empty() {
                     return Ok(Some(*negated));
                 }
-                let value = self.evaluate_ref(it, row, &mut a)?;
+                let value = self.evaluate_ref(operand, row, &mut a)?;
                 if value.is_null() {
                     return Ok(None);
                 }
                 let mut found = Some(false);
-                for one in list {
-                    let one = self.evaluate_ref(one, row, &mut b)?;
-                    if one.is_null() {
+                for item in list {
+                    let item = self.evaluate_ref(item, row, &mut b)?;
+                    if item.is_null() {
                         found = None;
-                    } else if one == value {
+                    } else if item == value {
                         found = Some(true);
                         break;
                     }
                 }
                 negate_if(found, *negated)
             }
-            Expr::InSubquery(it, query, negated) => {
-                let value = self.evaluate_ref(it, row, &mut a)?;
+            Expr::InSubquery(operand, query, negated) => {
+                let value = self.evaluate_ref(operand, row, &mut a)?;
                 negate_if(self.is_in(value, query, row)?, *negated)
             }
             Expr::Like(operands, op) => {
@@ -141,8 +149,8 @@ impl Executor<'_> {
                     (Value::Null, _) | (_, Value::Null) => None,
                     (Value::Text(text), Value::Text(pattern)) => {
                         // Long strings count toward cancellation checks.
-                        if text.len() >= 1 << 10 {
-                            super::report_progress(self.meter.budget, text.len() as u64 / 16)?;
+                        if text.len() >= LONG_STRING_BYTES {
+                            super::report_progress(self.meter.budget, text.len() as u64 / LIKE_BYTES_PER_ROW)?;
                         }
                         Some(like(text, pattern, escape, op.case_insensitive))
                     }
@@ -173,7 +181,7 @@ impl Executor<'_> {
         })
     }
 
-    /// AND if `decisive` is false, OR if it is true.
+    /// Stops at the first term that equals `decisive`: false for AND, true for OR.
     fn short_circuit(
         &self,
         parts: &[PhysicalExpr],
@@ -225,7 +233,7 @@ impl Executor<'_> {
                 outer
                     .and_then(|it| it.row.get(*pos))
                     .cloned()
-                    .ok_or_else(|| SqlError::new("a query within a row was run without that row"))
+                    .ok_or_else(|| SqlError::new(SqlState::InternalError, "correlated subquery executed without an outer row"))
             }
             Expr::Chain(first, rest) => {
                 let mut scratch = Value::Null;
@@ -236,8 +244,8 @@ impl Executor<'_> {
                 }
                 Ok(value)
             }
-            Expr::Negate(it) => negate(&self.evaluate(it, row)?, self.dialect),
-            Expr::BitNot(it) => match self.evaluate(it, row)? {
+            Expr::Negate(operand) => negate(&self.evaluate(operand, row)?, self.dialect),
+            Expr::BitNot(operand) => match self.evaluate(operand, row)? {
                 Value::Null => Ok(Value::Null),
                 value => match cast(&value, Type::BigInt, self.dialect)? {
                     Value::Integer(number) => Ok(Value::Integer(!number)),
@@ -259,12 +267,12 @@ impl Executor<'_> {
                 }
                 otherwise.as_ref().map_or(Ok(Value::Null), |it| self.evaluate(it, row))
             }
-            Expr::Cast(it, kind) => cast(&self.evaluate(it, row)?, *kind, self.dialect),
-            Expr::Coerce(it, kind) if !self.dialect.is_sqlite() => {
-                self.evaluate_range_checked(it, *kind, row)
+            Expr::Cast(operand, kind) => cast(&self.evaluate(operand, row)?, *kind, self.dialect),
+            Expr::Coerce(operand, kind) if !self.dialect.is_sqlite() => {
+                self.evaluate_range_checked(operand, *kind, row)
             }
-            Expr::Coerce(it, kind) => {
-                let value = self.evaluate(it, row)?;
+            Expr::Coerce(operand, kind) => {
+                let value = self.evaluate(operand, row)?;
                 Ok(match (&value, *kind) {
                     (Value::Integer(_) | Value::Real(_), Type::Text) => {
                         Value::Text(value.to_text(self.dialect).into())
@@ -302,14 +310,14 @@ impl Executor<'_> {
     /// Charges long strings against the memory limit.
     fn charge_value(&self, value: Value) -> SqlResult<Value> {
         match &value {
-            Value::Text(text) if text.len() > 1024 => self.charge_memory(text.len() / 8)?,
-            Value::Bytes(bytes) if bytes.len() > 1024 => self.charge_memory(bytes.len() / 8)?,
+            Value::Text(text) if text.len() > LONG_STRING_BYTES => self.charge_memory(text.len() / STRING_BYTES_PER_VALUE)?,
+            Value::Bytes(bytes) if bytes.len() > LONG_STRING_BYTES => self.charge_memory(bytes.len() / STRING_BYTES_PER_VALUE)?,
             _ => {}
         }
         Ok(value)
     }
 
-    /// Checks each intermediate integer against the range of `kind`.
+    /// Checks each intermediate integer against the range of `data_type`.
     fn evaluate_range_checked(
         &self,
         expr: &PhysicalExpr,
@@ -346,8 +354,8 @@ impl Executor<'_> {
         let is_sqlite = self.dialect.is_sqlite();
         let mut take = |row: &[Value]| {
             if value.is_some() {
-                let message = "a query in an expression gives more than one row";
-                return Err(SqlError::new(message).hint("LIMIT 1, or an aggregate, makes it one"));
+                let message = "more than one row returned by a subquery used as an expression";
+                return Err(SqlError::new(SqlState::CardinalityViolation, message).hint("add LIMIT 1 or use an aggregate"));
             }
             value = Some(row.first().cloned().unwrap_or(Value::Null));
             Ok(if is_sqlite { RowFlow::Stop } else { RowFlow::Continue })

@@ -2,7 +2,7 @@
 
 use super::aggregate::Accumulator;
 use super::window::KeyedRow;
-use super::{Executor, KeyInterner, PhysicalAggregate, PhysicalExpr};
+use super::{Executor, KeyInterner, PhysicalAggregate};
 use crate::error::SqlResult;
 use crate::parse::ast::{FrameBound, FrameExclusion, FrameUnit};
 use crate::plan::WindowFrame;
@@ -32,20 +32,19 @@ impl<'p> WindowPartition<'p> {
     pub(super) fn new(
         rows: &'p [KeyedRow],
         width: usize,
-        key: Option<&(PhysicalExpr, bool, bool)>,
+        descending: bool,
     ) -> Self {
         let (mut groups, mut starts) = (Vec::with_capacity(rows.len()), Vec::new());
-        for (pos, (_, keys)) in rows.iter().enumerate() {
-            if pos == 0 || keys[width..] != rows[pos - 1].1[width..] {
+        for (pos, KeyedRow { keys, .. }) in rows.iter().enumerate() {
+            if pos == 0 || keys[width..] != rows[pos - 1].keys[width..] {
                 starts.push(pos);
             }
             groups.push(starts.len() - 1);
         }
         starts.push(rows.len());
-        let is_null = |it: &KeyedRow| it.1.get(width).is_some_and(Value::is_null);
+        let is_null = |it: &KeyedRow| it.keys.get(width).is_some_and(Value::is_null);
         let first = rows.iter().position(|it| !is_null(it)).unwrap_or(rows.len());
         let count = rows[first..].iter().take_while(|it| !is_null(it)).count();
-        let descending = key.is_some_and(|it| it.1);
         Self { rows, width, groups, starts, descending, non_null: first..first + count }
     }
 
@@ -111,7 +110,7 @@ impl<'p> WindowPartition<'p> {
 
     /// Binary search for the boundary of a RANGE frame with an offset.
     fn range_boundary(&self, pos: usize, offset: &Value, is_before: bool, is_end: bool) -> usize {
-        let key = |it: &KeyedRow| it.1[self.width].clone();
+        let key = |it: &KeyedRow| it.keys[self.width].clone();
         let is_less = is_before != self.descending;
         let bound = Bound::new(&key(&self.rows[pos]), offset, is_less);
         let comes_before = |it: &KeyedRow| {

@@ -1,5 +1,6 @@
 //! Scalar function implementations.
 
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
@@ -33,9 +34,9 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     let is_random = matches!(function, Function::Uniform | Function::Zipf);
     if let (Value::Bytes(bytes), false) = (first, dialect.is_sqlite() || accepts_null || is_random)
     {
-        let message = format!("{} takes no bytea", function.name());
+        let message = format!("function {}(bytea) does not exist", function.name());
         let length = Value::Integer(bytes.len() as i64);
-        return if function == Function::Length { Ok(length) } else { Err(SqlError::new(message)) };
+        return if function == Function::Length { Ok(length) } else { Err(SqlError::new(SqlState::UndefinedFunction, message)) };
     }
     Ok(match function {
         Function::Abs => match number(function, first, dialect)? {
@@ -72,9 +73,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             let (text, from, to) = (text(0), text(1), text(2));
             let count = if from.is_empty() { 0 } else { text.matches(&from).count() };
             if count.saturating_mul(to.len()).saturating_add(text.len()) > MAX_TEXT_BYTES {
-                return Err(SqlError::new(format!(
-                    "a text would be longer than {MAX_TEXT_BYTES} bytes"
-                )));
+                return Err(string_too_long_error());
             }
             if count == 0 {
                 Value::Text(text.into())
@@ -118,9 +117,7 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
             for (pos, value) in args.iter().enumerate() {
                 result += if value.is_null() { String::new() } else { text(pos) }.as_str();
                 if result.len() > MAX_TEXT_BYTES {
-                    return Err(SqlError::new(format!(
-                        "a text would be longer than {MAX_TEXT_BYTES} bytes"
-                    )));
+                    return Err(string_too_long_error());
                 }
             }
             Value::Text(result.into())
@@ -152,19 +149,24 @@ pub(super) fn call(function: Function, args: &[Value], dialect: Dialect) -> SqlR
     })
 }
 
+fn string_too_long_error() -> SqlError {
+    let message = format!("string length exceeds the maximum of {MAX_TEXT_BYTES} bytes");
+    SqlError::new(SqlState::ProgramLimitExceeded, message)
+}
+
 fn number(function: Function, value: &Value, dialect: Dialect) -> SqlResult<Value> {
     match value {
         Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
         value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         value => {
             let message =
-                format!("{} takes a number, not {}", function.name(), value.to_text(dialect));
-            Err(SqlError::new(message))
+                format!("function {} requires a numeric argument, found \"{}\"", function.name(), value.to_text(dialect));
+            Err(SqlError::new(SqlState::UndefinedFunction, message))
         }
     }
 }
 
-/// The least or the greatest. SQLite gives NULL if one is NULL, PostgreSQL leaves NULL out.
+/// SQLite returns NULL if any argument is NULL; PostgreSQL ignores NULL arguments.
 fn extreme(function: Function, args: &[Value], dialect: Dialect) -> Value {
     if dialect.is_sqlite() && args.iter().any(Value::is_null) {
         return Value::Null;
@@ -201,7 +203,7 @@ fn substr(text: &str, args: &[Value], dialect: Dialect) -> SqlResult<Value> {
             (from, count) = (from.saturating_add(back), Some(back.saturating_neg()));
         }
     } else if count.is_some_and(|it| it < 0) {
-        return Err(SqlError::new("substr takes no negative length"));
+        return Err(SqlError::new(SqlState::SubstringError, "negative substring length not allowed"));
     }
     let end = count.map_or(i64::MAX, |it| from.saturating_add(it));
     let (skip, end) = (from.max(1) - 1, end.max(1) - 1);

@@ -32,11 +32,12 @@ pub struct HashJoin {
 pub(super) struct JoinHashTable {
     pub(super) rows: Vec<Row>,
     pub(super) keys: KeyInterner,
-    /// First row per key ID. `next` chains rows with equal keys, up to `END`.
+    /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
     pub(super) first: Vec<u32>,
     pub(super) next: Vec<u32>,
 }
 
+/// Sentinel for an absent row index or key ID. Also terminates a chain of rows.
 pub(super) const END: u32 = u32::MAX;
 
 impl Executor<'_> {

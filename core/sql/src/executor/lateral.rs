@@ -1,6 +1,7 @@
 //! Lateral joins and `generate_series` arguments.
 
 use super::{Executor, OuterRow, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink, SubPlan};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::value::Value;
 use alloc::vec::Vec;
@@ -57,11 +58,11 @@ impl Executor<'_> {
             *number = match self.evaluate(part, &[])? {
                 Value::Null => return Ok(None),
                 Value::Integer(number) => number,
-                _ => return Err(SqlError::new("generate_series takes whole numbers")),
+                _ => return Err(SqlError::new(SqlState::UndefinedFunction, "arguments of generate_series must be integers")),
             };
         }
         if numbers[2] == 0 {
-            return Err(SqlError::new("a step of 0 leads nowhere"));
+            return Err(SqlError::new(SqlState::InvalidParameterValue, "step size cannot equal zero"));
         }
         Ok(Some(numbers))
     }

@@ -44,6 +44,7 @@ use super::parse::ast::SetOperator;
 use super::plan::Expr;
 use super::shard::{AccessPath, ReadView};
 use super::value::{Row, Value};
+use crate::SqlState;
 use alloc::boxed::Box;
 use alloc::format;
 use alloc::rc::Rc;
@@ -56,13 +57,13 @@ use shardlab_base::BudgetRef;
 pub enum ColumnSlot {
     /// Offset in the current row.
     Local(usize),
-    /// Nesting depth (0 is the nearest outer row) and offset.
+    /// A column of an enclosing query's row; depth 0 is the nearest.
     Outer(usize, usize),
 }
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum SubPlan {
-    /// Runs per outer row, of which it references these columns.
+    /// Runs once per outer row and reads `outer_columns` of that row.
     Correlated(Box<PhysicalPlan>, Box<[usize]>),
     /// Index of the stage that computed the result.
     Materialized(usize),
@@ -75,7 +76,7 @@ pub enum PhysicalPlan {
     Values(Vec<Vec<PhysicalExpr>>),
     Scan(String, AccessPath),
     StageOutput(usize),
-    /// Gives the rows that match the outer row of a correlated subquery.
+    /// Yields the rows that match the outer row of a correlated subquery.
     Probe(Rc<SubqueryProbe>),
     Filter(Box<Self>, Vec<PhysicalExpr>),
     Project(Box<Self>, Vec<PhysicalExpr>),
@@ -84,13 +85,10 @@ pub enum PhysicalPlan {
     Window(Box<Self>, Vec<PhysicalWindow>),
     /// `generate_series`: start, stop, step.
     Series(Vec<PhysicalExpr>),
-    /// Input, keys, top-k limit.
     Sort(Box<Self>, Vec<SortColumn>, Option<usize>),
-    /// Input, offset, count.
     Limit(Box<Self>, u64, Option<u64>),
     Distinct(Box<Self>),
     DistinctOn(Box<Self>, Vec<usize>),
-    /// Input, subquery, subquery width, whether unmatched rows are preserved.
     Lateral(Box<Self>, SubPlan, usize, bool),
     Set(SetOperator, Vec<Self>),
 }
@@ -138,13 +136,14 @@ pub struct Executor<'r> {
     pub meter: &'r ResourceMeter,
 }
 
+/// Progress is reported, and cancellation checked, once every 2^12 rows.
 const PROGRESS_INTERVAL_LOG2: u32 = 12;
 
-/// Fails if the statement has been cancelled.
+/// Charges `rows` to the caller's work budget. Fails if the statement has been canceled.
 pub fn report_progress(watch: BudgetRef, rows: u64) -> SqlResult<()> {
     match watch.is_none_or(|watch| watch.charge(u32::try_from(rows).unwrap_or(u32::MAX))) {
         true => Ok(()),
-        false => Err(SqlError::new("stopped: nobody waits for this any more")),
+        false => Err(SqlError::new(SqlState::QueryCanceled, "canceling statement due to user request")),
     }
 }
 
@@ -206,6 +205,7 @@ impl Executor<'_> {
         match self.meter.remaining.get().checked_sub(rows as u64) {
             Some(remaining) => {
                 let before = self.meter.remaining.replace(remaining);
+                // The high bits differ only if a progress interval boundary was crossed.
                 if (before ^ remaining) >> PROGRESS_INTERVAL_LOG2 == 0 {
                     Ok(())
                 } else {
@@ -230,10 +230,10 @@ impl Executor<'_> {
 
     fn row_limit_error(&self) -> SqlError {
         let message = format!(
-            "stopped: this goes through more than {} rows on one node",
+            "statement exceeded the work limit of {} rows on one node",
             self.meter.max_rows
         );
-        SqlError::new(message).hint("a join may lack a condition")
+        SqlError::new(SqlState::ConfigurationLimitExceeded, message).hint("check for a missing join condition")
     }
 
     fn charge_memory(&self, values: usize) -> SqlResult<()> {
@@ -241,10 +241,10 @@ impl Executor<'_> {
         self.meter.buffered_values.set(buffered_values);
         if buffered_values > limits::MAX_BUFFERED_VALUES {
             let message = format!(
-                "stopped: this needs room for more than {} values",
+                "out of memory: statement buffers more than {} values",
                 limits::MAX_BUFFERED_VALUES
             );
-            return Err(SqlError::new(message));
+            return Err(SqlError::new(SqlState::OutOfMemory, message));
         }
         Ok(())
     }
@@ -411,13 +411,13 @@ impl Executor<'_> {
 
     fn stage_output(&self, stage: usize) -> SqlResult<&StageOutput> {
         let stage_output = self.stage_outputs.get(stage).and_then(Option::as_deref);
-        stage_output.ok_or_else(|| SqlError::new(format!("stage {stage} gave this node nothing")))
+        stage_output.ok_or_else(|| SqlError::new(SqlState::InternalError, format!("output of stage {stage} is not available on this node")))
     }
 
     fn scan(&self, table: &str, access: &AccessPath, sink: &mut RowSink<'_>) -> SqlResult<RowFlow> {
         let part = self.store.and_then(|store| store.partition(table));
         let Some(part) = part else {
-            return Err(SqlError::new(format!("this node has no table {table}")));
+            return Err(SqlError::new(SqlState::UndefinedTable, format!("relation \"{table}\" does not exist on this node")));
         };
         let mut emit = |row: &Row| {
             self.charge_rows(1)?;

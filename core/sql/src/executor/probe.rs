@@ -1,4 +1,5 @@
-//! A correlated subquery finds its rows in a hash table that is built once, instead of reading all for each outer row.
+//! Hash lookups for correlated subqueries. The subquery's input is hashed once and probed for
+//! each outer row, instead of being rescanned.
 
 use super::join::{END, JoinHashTable};
 use super::vectorized_join::JoinIndex;

@@ -2,6 +2,7 @@
 //!
 //! The arguments seed the RNG, so equal arguments give equal results on every node.
 
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::value::{Type, Value, cast};
@@ -21,19 +22,20 @@ pub(super) fn uniform(args: &[Value]) -> SqlResult<Value> {
             let offset = (u128::from(rng(args).next_u64()) * count) >> 64;
             Ok(Value::Integer(low.wrapping_add_unsigned(offset as u64)))
         }
-        _ => Err(SqlError::new("uniform takes a seed and two whole numbers, the lower one first")),
+        _ => Err(SqlError::new(SqlState::InvalidParameterValue, "uniform(seed, low, high) requires integer bounds with low <= high")),
     }
 }
 
 /// A rank in `1..=count` with probability proportional to 1 / k^skew.
 ///
 /// Uses rejection sampling with an envelope that is constant between powers of two.
+/// Bucket `i` holds the ranks `2^i..2^(i + 1)`. Fixed-point math keeps results portable.
 pub(super) fn zipf(args: &[Value]) -> SqlResult<Value> {
     let skew = args.get(2).map(|it| cast(it, Type::Real, Dialect::Postgres));
     let (Some(&Value::Integer(count @ 1..)), Some(Ok(Value::Real(skew @ 0.0..=4.0)))) =
         (args.get(1), skew)
     else {
-        return Err(SqlError::new("zipf takes a seed, a count from 1 on, and a skew from 0 to 4"));
+        return Err(SqlError::new(SqlState::InvalidParameterValue, "zipf(seed, count, skew) requires count >= 1 and skew between 0 and 4"));
     };
     let (mut rng, one) = (rng(args), ONE as f64);
     let ratio = exp2(((1.0 - skew) * one) as i64) as f64 / one;

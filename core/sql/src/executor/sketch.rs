@@ -1,5 +1,5 @@
-//! `approx_count_distinct`: shards send a HyperLogLog sketch instead of their values. Merged sketches are the sketch of all
-//! values, so the estimate does not depend on where rows lie.
+//! `approx_count_distinct`: shards send a HyperLogLog sketch instead of their values. Merging is
+//! lossless, so the estimate does not depend on how rows are distributed.
 
 use crate::value::Value;
 use shardlab_base::hash::{StableHasher, mix};
@@ -7,6 +7,8 @@ use shardlab_base::sketch::HyperLogLog;
 
 /// Gives a standard error of 1.6%.
 const REGISTERS: usize = 4_096;
+/// A 16-bit register index and an 8-bit rank.
+const SPARSE_ENTRY_BYTES: usize = 3;
 
 /// Size of a sketch for the memory limit, in values.
 pub(super) const MEMORY_CHARGE: usize = REGISTERS / 16;
@@ -26,7 +28,7 @@ impl Sketch {
     /// The shorter of a dense and a sparse (16-bit index, rank) encoding.
     pub(super) fn partial(&self) -> Value {
         let set = self.0.registers().iter().enumerate().filter(|(_, rank)| **rank > 0);
-        if set.clone().count() * 3 >= REGISTERS {
+        if set.clone().count() * SPARSE_ENTRY_BYTES >= REGISTERS {
             return Value::Bytes(self.0.registers().into());
         }
         Value::Bytes(set.flat_map(|(pos, rank)| [(pos >> 8) as u8, pos as u8, *rank]).collect())
@@ -40,7 +42,7 @@ impl Sketch {
                 .enumerate()
                 .for_each(|(pos, rank)| self.0.merge_register(pos, *rank));
         }
-        for set in bytes.chunks_exact(3) {
+        for set in bytes.chunks_exact(SPARSE_ENTRY_BYTES) {
             self.0.merge_register(usize::from(set[0]) << 8 | usize::from(set[1]), set[2]);
         }
     }

@@ -47,8 +47,9 @@ fn sort_rows(rows: &mut [(u32, Row)], keys: &[SortColumn]) {
     rows.sort_by(|left, right| compare(&left.1, &right.1, keys).then(left.0.cmp(&right.0)));
 }
 
-/// Input with more runs was not presorted by shards.
+/// Input with more sorted runs than this is sorted from scratch instead of merged.
 const MAX_RUNS: usize = 64;
+const MIN_TOP_K_BUFFER_ROWS: usize = 32;
 
 /// Splits rows into sorted runs: at most one per presorted shard.
 fn sorted_runs<'r>(rows: &'r [Row], keys: &[SortColumn]) -> Option<Vec<&'r [Row]>> {
@@ -94,6 +95,7 @@ fn merge(
 pub(super) struct TopK<'k> {
     keys: &'k [SortColumn],
     pub(super) limit: Option<usize>,
+    /// Each row with its arrival sequence number, which breaks ties.
     rows: Vec<(u32, Row)>,
     next_sequence: u32,
     /// Rows that do not sort before this one are discarded.
@@ -116,7 +118,7 @@ impl<'k> TopK<'k> {
             return Ok(());
         }
         // Amortize sorting by letting the buffer reach twice the limit.
-        let capacity = self.limit.map_or(usize::MAX, |limit| limit.saturating_mul(2).max(32));
+        let capacity = self.limit.map_or(usize::MAX, |limit| limit.saturating_mul(2).max(MIN_TOP_K_BUFFER_ROWS));
         if self.rows.len() >= capacity {
             sort_rows(&mut self.rows, self.keys);
             self.rows.truncate(self.limit.unwrap_or(usize::MAX));

@@ -29,7 +29,7 @@ pub struct StageOutput {
 }
 
 impl StageOutput {
-    /// `is_set` hashes the first column for IN.
+    /// `builds_hash_set` hashes the first column for IN.
     #[must_use]
     pub fn new(rows: Vec<Row>, is_set: bool) -> Self {
         let set = is_set.then(|| {

@@ -3,9 +3,13 @@
 //! Decimals track the sum and sum of squares. That would cancel catastrophically for doubles, which
 //! track the mean and squared deviations instead (Chan, Golub and LeVeque, 1979).
 
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use crate::value::{Decimal, RoundingMode, Value};
+
+/// Extra decimal digits carried while computing a square root.
+const GUARD_DIGITS: i64 = 12;
 
 #[derive(Clone, Debug)]
 pub(super) struct Moments {
@@ -49,13 +53,13 @@ impl Moments {
                 self.count += count;
             }
             [Value::Integer(count), Value::Real(mean), Value::Real(squares)] => {
-                let state = self.real.get_or_insert((*mean, 0.0));
-                let (delta, weight) = (mean - state.0, *count as f64 / (self.count + count) as f64);
-                state.0 += delta * weight;
-                state.1 += squares + delta * delta * weight * self.count as f64;
+                let (running_mean, squared_deviations) = self.real.get_or_insert((*mean, 0.0));
+                let (delta, weight) = (mean - *running_mean, *count as f64 / (self.count + count) as f64);
+                *running_mean += delta * weight;
+                *squared_deviations += squares + delta * delta * weight * self.count as f64;
                 self.count += count;
             }
-            _ => return Err(SqlError::new("only numbers have a variance")),
+            _ => return Err(SqlError::new(SqlState::UndefinedFunction, "variance and stddev require a numeric argument")),
         }
         Ok(())
     }
@@ -101,10 +105,10 @@ fn sqrt_f64(square: f64) -> f64 {
 /// Newton's method, rounded to the scale of the input.
 fn sqrt_decimal(square: &Decimal) -> SqlResult<Decimal> {
     let (scale, half) = (square.scale() as i64, Decimal::new(5, 1)?);
-    let mut root = square.try_add(&Decimal::from(1))?.rounded(scale + 12, RoundingMode::Nearest)?;
+    let mut root = square.try_add(&Decimal::from(1))?.rounded(scale + GUARD_DIGITS, RoundingMode::Nearest)?;
     loop {
         let sum = Decimal::binary_op(BinaryOp::Divide, square, &root)?.try_add(&root)?;
-        let next = multiply(&sum, &half)?.rounded(scale + 12, RoundingMode::Nearest)?;
+        let next = multiply(&sum, &half)?.rounded(scale + GUARD_DIGITS, RoundingMode::Nearest)?;
         if next >= root {
             return root.rounded(scale, RoundingMode::Nearest);
         }

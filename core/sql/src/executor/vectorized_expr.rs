@@ -16,8 +16,11 @@ const FALSE: u8 = 0;
 const UNKNOWN: u8 = 1;
 pub(super) const TRUE: u8 = 2;
 
-fn encode_truth(encode_truth: Option<bool>) -> u8 {
-    encode_truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
+/// Products of this scale or more are left to the row-at-a-time path.
+const PRODUCT_SCALE_LIMIT: u16 = 100;
+
+fn encode_truth(truth: Option<bool>) -> u8 {
+    truth.map_or(UNKNOWN, |it| if it { TRUE } else { FALSE })
 }
 
 impl PrimitiveVector<'_> {
@@ -58,7 +61,7 @@ impl PrimitiveVector<'_> {
     ) -> Option<PrimitiveVector<'static>> {
         let scale = self.scale()? + other.scale()?;
         let (unit, max_abs) = match infix {
-            BinaryOp::Multiply if scale < 100 => {
+            BinaryOp::Multiply if scale < PRODUCT_SCALE_LIMIT => {
                 let is_integer = (self.data_type, other.data_type)
                     == (PrimitiveType::Integer, PrimitiveType::Integer);
                 (
@@ -123,7 +126,7 @@ impl PrimitiveVector<'_> {
             }
         }
         for nulls in [&self.nulls, &other.nulls] {
-            for (truth, _) in out.iter_mut().zip(nulls.iter()).filter(|it| *it.1) {
+            for (truth, _) in out.iter_mut().zip(nulls.iter()).filter(|(_, is_null)| **is_null) {
                 *truth = UNKNOWN;
             }
         }

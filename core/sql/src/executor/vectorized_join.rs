@@ -7,6 +7,7 @@ use super::batch_interner::BatchInterner;
 use super::column_vector::{ColumnVector, gather};
 use super::join::END;
 use super::{Executor, HashJoin, JoinType, PhysicalExpr, PhysicalPlan};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::shard::Chunk;
 use crate::value::Value;
@@ -19,7 +20,7 @@ const MAX_OUTPUT_BATCH: usize = 4096;
 pub(super) struct JoinIndex {
     keys: Vec<ColumnVector<'static>>,
     interner: BatchInterner,
-    /// First row per key ID. `next` chains rows with equal keys, up to `END`.
+    /// First row per key ID. `next` chains rows with equal keys, up to `NO_ENTRY`.
     first: Vec<u32>,
     pub(super) next: Vec<u32>,
     /// Whether key IDs equal row indexes.
@@ -59,8 +60,8 @@ impl JoinIndex {
 
 impl HashJoin {
     /// Splits the consumer's and the residual predicates' columns by side.
-    pub(super) fn required(&self, required: &[usize]) -> [Vec<usize>; 2] {
-        let mut required = required.to_vec();
+    pub(super) fn required(&self, output_columns: &[usize]) -> [Vec<usize>; 2] {
+        let mut required = output_columns.to_vec();
         self.on.iter().for_each(|it| collect_columns(it, &mut required));
         let right = required.iter().filter_map(|pos| pos.checked_sub(self.left_width)).collect();
         required.retain(|pos| *pos < self.left_width);
@@ -126,7 +127,7 @@ impl Executor<'_> {
         join.keys.iter().for_each(|(key, _)| collect_columns(key, &mut left));
         self.for_each_batch(&join.left, &left, &mut |batch| {
             if batch.width() != join.left_width {
-                return Err(SqlError::new("rows of another width"));
+                return Err(SqlError::new(SqlState::InternalError, "join input has an unexpected number of columns"));
             }
             let mut emit = |mut joined: Batch<'_>, right_rows: Vec<u32>| {
                 let side = ChunkSelection {

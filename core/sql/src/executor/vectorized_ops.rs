@@ -125,6 +125,7 @@ impl Executor<'_> {
             }
             return Ok(());
         }
+        // Rows to skip, in the format of a null mask (read with `is_null`): empty if there are none.
         let mut skipped = match &call.filter {
             Some(filter) => self
                 .evaluate_predicate_batch(filter, batch)?
@@ -144,10 +145,10 @@ impl Executor<'_> {
         let vector = self.evaluate_vector(argument, batch)?;
         let none = vec![0; if let ColumnVector::Dictionary(..) = vector { batch.len } else { 0 }];
         let (unit, words) = match &vector {
-            ColumnVector::Primitive(words) => (Some(words.data_type), &words.values[..]),
+            ColumnVector::Primitive(primitives) => (Some(primitives.data_type), &primitives.values[..]),
             ColumnVector::Dictionary(..) => (None, &none[..]),
         };
-        if !matches!(&vector, ColumnVector::Primitive(words) if words.nulls.is_empty()) {
+        if !matches!(&vector, ColumnVector::Primitive(primitives) if primitives.nulls.is_empty()) {
             skipped =
                 (0..batch.len).map(|row| is_null(&skipped, row) || vector.is_null(row)).collect();
         }
@@ -178,7 +179,8 @@ impl Executor<'_> {
         Ok(())
     }
 
-    /// Correlated subqueries are excluded: they often stop at the first row.
+    /// The chunks of `input`, if it can be filtered in batches. Correlated subqueries are
+    /// excluded, because they often stop at the first row.
     pub(super) fn filterable_chunks(
         &self,
         input: &PhysicalPlan,
@@ -236,7 +238,7 @@ impl Executor<'_> {
             let bound = |top_k: &TopK<'_>| {
                 let bound =
                     top_k.bound().and_then(PrimitiveType::encode).filter(|_| !values.is_empty());
-                match bound.filter(|it| it.0 == words.data_type && it.0 != PrimitiveType::Real) {
+                match bound.filter(|(data_type, _)| *data_type == words.data_type && *data_type != PrimitiveType::Real) {
                     Some((_, word)) if key.is_some_and(|key| key.descending) => {
                         Some((word, i64::MAX))
                     }

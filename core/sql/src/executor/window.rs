@@ -2,6 +2,7 @@
 
 use super::frame::{SlidingAggregate, WindowPartition};
 use super::{Executor, PhysicalAggregate, PhysicalExpr, PhysicalPlan, RowFlow, RowRef, RowSink};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::plan::{WindowFrame, WindowFunction};
 use crate::value::{Row, Value};
@@ -21,8 +22,12 @@ pub struct PhysicalWindow {
     pub frame: WindowFrame,
 }
 
-/// A row index with its PARTITION BY keys, then its ORDER BY keys.
-pub(super) type KeyedRow = (usize, Vec<Value>);
+/// An input row with its evaluated sort keys.
+pub(super) struct KeyedRow {
+    row_index: usize,
+    /// The PARTITION BY keys, followed by the ORDER BY keys.
+    pub(super) keys: Vec<Value>,
+}
 
 impl Executor<'_> {
     pub(super) fn windows(
@@ -55,17 +60,17 @@ impl Executor<'_> {
         for (pos, row) in rows.iter().enumerate() {
             let exprs = window.partition.iter().chain(window.order.iter().map(|it| &it.0));
             let keys = exprs.map(|expr| self.evaluate(expr, row)).collect::<SqlResult<_>>()?;
-            keyed.push((pos, keys));
+            keyed.push(KeyedRow { row_index: pos, keys });
         }
         keyed.sort_by(|one, other| {
-            let partition = one.1[..width].cmp(&other.1[..width]);
-            let order = || compare_keys(&one.1[width..], &other.1[width..], &window.order);
-            partition.then_with(order).then(one.0.cmp(&other.0))
+            let partition = one.keys[..width].cmp(&other.keys[..width]);
+            let order = || compare_keys(&one.keys[width..], &other.keys[width..], &window.order);
+            partition.then_with(order).then(one.row_index.cmp(&other.row_index))
         });
         let mut values = vec![Value::Null; rows.len()];
         let mut from = 0;
         while from < keyed.len() {
-            let same = |it: &&KeyedRow| it.1[..width] == keyed[from].1[..width];
+            let same = |it: &&KeyedRow| it.keys[..width] == keyed[from].keys[..width];
             let count = keyed[from..].iter().take_while(same).count();
             self.evaluate_partition(rows, &keyed[from..from + count], window, &mut values)?;
             from += count;
@@ -80,14 +85,15 @@ impl Executor<'_> {
         window: &PhysicalWindow,
         values: &mut [Value],
     ) -> SqlResult<()> {
-        let part = WindowPartition::new(keyed, window.partition.len(), window.order.first());
-        let row = |pos: usize| &rows[keyed[pos].0];
+    let descending = window.order.first().is_some_and(|(_, descending, _)| *descending);
+        let part = WindowPartition::new(keyed, window.partition.len(), descending);
+        let row = |pos: usize| &rows[keyed[pos].row_index];
         let arg = |which: usize, pos: usize| -> SqlResult<Value> {
             window.args.get(which).map_or(Ok(Value::Null), |expr| self.evaluate(expr, row(pos)))
         };
         let value_at = |pos: Option<usize>| pos.map_or(Ok(Value::Null), |pos| arg(0, pos));
         let mut sliding = window.call.as_ref().map(SlidingAggregate::new);
-        for (pos, (row_index, _)) in keyed.iter().enumerate() {
+        for (pos, KeyedRow { row_index, .. }) in keyed.iter().enumerate() {
             let peers = part.peers(pos);
             values[*row_index] = match window.function {
                 WindowFunction::Aggregate => match &mut sliding {
@@ -115,7 +121,7 @@ impl Executor<'_> {
                     }
                     _ => {
                         return Err(SqlError::new(
-                            "nth_value takes the number of a row, 1 or more",
+                            SqlState::InvalidArgumentForNthValueFunction, "argument of nth_value must be greater than zero",
                         ));
                     }
                 },
@@ -126,14 +132,14 @@ impl Executor<'_> {
                         Value::Integer(offset) => offset,
                         _ if window.args.len() < 2 => 1,
                         Value::Null => continue,
-                        _ => return Err(SqlError::new("lag and lead go a whole number of rows")),
+                        _ => return Err(SqlError::new(SqlState::DatatypeMismatch, "offset of lag or lead must be an integer")),
                     };
                     let is_back = window.function == WindowFunction::Lag;
                     let offset = if is_back { offset.saturating_neg() } else { offset };
-                    let other =
+                    let target =
                         pos.checked_add_signed(isize::try_from(offset).unwrap_or(isize::MAX));
-                    match other.filter(|it| *it < keyed.len()) {
-                        Some(other) => arg(0, other)?,
+                    match target.filter(|it| *it < keyed.len()) {
+                        Some(target) => arg(0, target)?,
                         None => arg(2, pos)?,
                     }
                 }
@@ -168,7 +174,7 @@ fn ntile(buckets: &Value, pos: usize, count: usize) -> SqlResult<Value> {
     let buckets = match buckets {
         Value::Null => return Ok(Value::Null),
         Value::Integer(buckets) if *buckets > 0 => usize::try_from(*buckets).unwrap_or(usize::MAX),
-        _ => return Err(SqlError::new("ntile takes a number of parts, 1 or more")),
+        _ => return Err(SqlError::new(SqlState::InvalidArgumentForNtileFunction, "argument of ntile must be greater than zero")),
     };
     let (size, longer) = (count / buckets, count % buckets);
     let in_longer = longer * (size + 1);

@@ -5,9 +5,10 @@
 
 use super::Gateway;
 use super::dml::{Continuation, as_row_id, column_position};
-use super::global_index::{send_rounds, write_round};
+use super::global_index::{ShardWrite, send_rounds, write_round};
 use super::job::JobState;
 use super::read::QueryExecution;
+use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::{Catalog, Table};
 use crate::error::{SqlError, SqlResult};
@@ -50,7 +51,7 @@ impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
             ColumnSlot::Local(at) if at != self.0 => {
                 Ok(Expr::Column(ColumnSlot::Local(at - usize::from(at > self.0))))
             }
-            _ => Err(SqlError::new("this column is dropped")),
+            _ => Err(SqlError::new(SqlState::UndefinedColumn, "expression references a dropped column")),
         }
     }
 
@@ -62,14 +63,14 @@ impl ExprRewriter<ColumnSlot, SubPlan, ColumnSlot, SubPlan> for DroppedColumn {
 /// Drops a column. As in PostgreSQL, the table's own indexes and constraints on it go too.
 fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlResult<()> {
     let at = column_position(table, name)?;
-    let error = |reason: &str| SqlError::at(name.span, format!("{} {reason}", name.text));
+    let error = |state, reason: &str| SqlError::at(state, name.span, format!("cannot drop column \"{}\" because {reason}", name.text));
     let mut dropped = DroppedColumn(at);
     if table.columns.len() == 1 {
-        return Err(error("is the only column"));
+        return Err(error(SqlState::InvalidTableDefinition, "it is the only column"));
     }
     if !dropped.shift(&mut table.sharding.columns) && table.sharding.rule != ShardingRule::Reference
     {
-        return Err(error("is the shard key").hint("ALTER TABLE … SHARD BY chooses another one"));
+        return Err(error(SqlState::InvalidTableDefinition, "it is part of the shard key").hint("change the shard key first with ALTER TABLE ... SHARD BY"));
     }
     table.columns.remove(at);
     table.rowid_alias.take_if(|it| !dropped.shift(core::slice::from_mut(it)));
@@ -91,7 +92,7 @@ fn drop_column(catalog: &mut Catalog, table: &mut Table, name: &Ident) -> SqlRes
         others.flat_map(|it| &mut Rc::make_mut(it).foreign_keys).chain(&mut table.foreign_keys)
     {
         if key.table == table.name && !dropped.shift(&mut key.referenced_columns) {
-            return Err(error(&format!("is named by the foreign key {}", key.name)));
+            return Err(error(SqlState::DependentObjectsStillExist, &format!("foreign key \"{}\" depends on it", key.name)));
         }
     }
     Ok(())
@@ -118,16 +119,16 @@ impl Gateway {
             AlterTableAction::Add(part) => {
                 new.columns = self.columns(new.columns, part)?;
                 if new.columns.len() > limits::MAX_COLUMNS {
-                    let message = format!("a table has at most {} columns", limits::MAX_COLUMNS);
-                    return Err(SqlError::at(name.span, message));
+                    let message = format!("tables can have at most {} columns", limits::MAX_COLUMNS);
+                    return Err(SqlError::at(SqlState::TooManyColumns, name.span, message));
                 }
                 for (names, primary) in &part.keys {
                     self.add_key(&mut new, part, names, *primary)?;
                 }
-                let is_empty = self.sizes(&new.name).is_none_or(|it| it.iter().all(|it| *it == 0));
+                let is_empty = self.sizes(&new.name).is_none_or(|counts| counts.iter().all(|it| *it == 0));
                 if !part.foreign_keys.is_empty() && !is_empty {
-                    let message = "a foreign key can be added only while its table has no rows";
-                    return Err(SqlError::at(name.span, message));
+                    let message = "adding a foreign key to a non-empty table is not supported";
+                    return Err(SqlError::at(SqlState::FeatureNotSupported, name.span, message));
                 }
                 let foreign = self.bind_foreign_keys(&new, part)?;
                 new.foreign_keys.extend(foreign);
@@ -148,8 +149,8 @@ impl Gateway {
                     .map(|it| it.names)
             };
             if names(&catalog) != names(&self.catalog) {
-                let message = format!("this would change the view {view_name}");
-                return Err(SqlError::at(name.span, message).hint("drop that view first"));
+                let message = format!("cannot alter the columns used by view \"{view_name}\"");
+                return Err(SqlError::at(SqlState::DependentObjectsStillExist, name.span, message).hint("drop that view first"));
             }
         }
         let read = self.plan_full_scan(&old)?;
@@ -178,8 +179,7 @@ impl Gateway {
         let rewrites = old.columns.len() != new.columns.len();
         let sources: Vec<_> =
             new.columns.iter().map(|it| (old.column_position(&it.name), &it.default)).collect();
-        let mut per_shard: Vec<(Vec<i64>, Vec<Row>)> =
-            vec![Default::default(); self.settings.shards];
+        let mut per_shard = vec![ShardWrite::default(); self.settings.shards];
         let mut sizes = vec![0; self.settings.shards];
         for row in &mut rows {
             let before = if rewrites { 0..0 } else { self.shards_holding(&old, row) };
@@ -192,12 +192,12 @@ impl Gateway {
             }
             let after = self.shards_holding(&new, row);
             for shard in before.clone().filter(|it| !after.contains(it)) {
-                per_shard[shard].0.extend(row.last().map(as_row_id));
+                per_shard[shard].deleted.extend(row.last().map(as_row_id));
             }
             for shard in after {
                 sizes[shard] += 1;
                 if !before.contains(&shard) {
-                    per_shard[shard].1.push(Rc::clone(row));
+                    per_shard[shard].inserted.push(Rc::clone(row));
                 }
             }
         }

@@ -1,6 +1,7 @@
 //! Runs a gateway and its shards in one process, without a network.
 
 use super::{Gateway, JobStep, Reply, Settings, StatementJob};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::{parse, statement::Statement};
 use crate::shard::{ShardResponse, ShardStore};
@@ -44,9 +45,9 @@ impl Cluster {
     }
 
     /// Installs a progress and cancellation callback on all nodes.
-    pub fn watch(&mut self, watch: BudgetRef) {
-        self.gateway.settings.budget = watch;
-        self.shards.iter_mut().for_each(|store| store.budget = watch);
+    pub fn watch(&mut self, budget: BudgetRef) {
+        self.gateway.settings.budget = budget;
+        self.shards.iter_mut().for_each(|store| store.budget = budget);
     }
 
     /// Forces row-at-a-time execution, for differential tests of the vectorized executor.
@@ -75,7 +76,7 @@ impl Cluster {
             Progress::Done(reply) => reply,
             Progress::Blocked => {
                 self.cancel(0);
-                Err(SqlError::new("this would wait for another session"))
+                Err(SqlError::new(SqlState::LockNotAvailable, "statement would block on another session"))
             }
         }
     }
@@ -149,7 +150,7 @@ impl Cluster {
                         response
                     }
                     None => {
-                        ShardResponse::Failed(SqlError::new(format!("there is no shard {shard}")))
+                        ShardResponse::Failed(SqlError::new(SqlState::InternalError, format!("shard {shard} does not exist")))
                     }
                 })
                 .collect();

@@ -8,8 +8,10 @@ use super::Gateway;
 use super::ddl::command_complete;
 use super::job::{JobState, StatementTxn};
 use super::reply::Reply;
+use super::transaction::DeferredEffects;
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
-use crate::shard::ShardRequest;
+use crate::shard::{ShardRequest, TxnId};
 use alloc::format;
 use alloc::string::String;
 use alloc::vec;
@@ -17,7 +19,7 @@ use alloc::vec::Vec;
 
 impl Gateway {
     /// Starts the prepare phase. A transaction without writes commits immediately.
-    pub(super) fn begin_commit(&mut self, txn_id: u64, reply: Reply) -> SqlResult<JobState> {
+    pub(super) fn begin_commit(&mut self, txn_id: TxnId, reply: Reply) -> SqlResult<JobState> {
         self.transactions.ssi.check(txn_id)?;
         let requests = self.prepare_requests(txn_id);
         if requests.is_empty() {
@@ -27,7 +29,7 @@ impl Gateway {
         Ok(JobState::Send(requests, JobState::Decide(reply).into()))
     }
 
-    pub(super) fn prepare_requests(&self, txn_id: u64) -> Vec<(usize, ShardRequest)> {
+    pub(super) fn prepare_requests(&self, txn_id: TxnId) -> Vec<(usize, ShardRequest)> {
         let Some(txn) = self.transactions.open.get(&txn_id) else { return Vec::new() };
         let request =
             |shard: usize| (shard, ShardRequest::Prepare(txn_id, txn.write_ids[shard].clone()));
@@ -38,7 +40,7 @@ impl Gateway {
     pub(super) fn detach_prepared(&mut self, name: String) -> SqlResult<JobState> {
         let (txn_id, transactions) = (self.current_txn.unwrap_or_default(), &mut self.transactions);
         if transactions.open.values().any(|it| it.name.as_ref() == Some(&name)) {
-            return Err(SqlError::new(format!(
+            return Err(SqlError::new(SqlState::DuplicateObject, format!(
                 "transaction identifier \"{name}\" is already in use"
             )));
         }
@@ -60,7 +62,7 @@ impl Gateway {
         let mut open = self.transactions.open.iter_mut();
         let found = open.find(|(_, it)| it.name.as_deref() == Some(name) && !it.is_finishing);
         let Some((&txn_id, txn)) = found else {
-            return Err(SqlError::new(format!(
+            return Err(SqlError::new(SqlState::UndefinedObject, format!(
                 "prepared transaction with identifier \"{name}\" does not exist"
             )));
         };
@@ -90,10 +92,10 @@ impl Gateway {
     /// Makes the commit visible and releases its locks, once all participants have acknowledged.
     pub(super) fn finish_commit(&mut self) {
         let Some(txn_id) = self.current_txn.take() else { return };
-        for (_, table, delta, queued) in self.transactions.finish_commit(txn_id) {
-            self.enqueue_index_deltas(queued);
-            let sizes = self.sizes.entry(table).or_insert_with(|| vec![0; delta.len()]);
-            for (size, delta) in sizes.iter_mut().zip(delta) {
+        for DeferredEffects { table, row_count_deltas, index_deltas, .. } in self.transactions.finish_commit(txn_id) {
+            self.enqueue_index_deltas(index_deltas);
+            let sizes = self.sizes.entry(table).or_insert_with(|| vec![0; row_count_deltas.len()]);
+            for (size, delta) in sizes.iter_mut().zip(row_count_deltas) {
                 *size = size.saturating_add_signed(delta);
             }
         }

@@ -6,6 +6,7 @@ use super::dml::Continuation;
 use super::job::{JobState, StatementTxn};
 use super::row_locks::RowLockTarget;
 use super::transaction::TXN_ABORTED_MESSAGE;
+use crate::SqlState;
 use crate::bind::Binder;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::{
@@ -13,6 +14,7 @@ use crate::parse::ast::{
     SelectItem, TableRefKind,
 };
 use crate::parse::statement::{Statement, TransactionControl};
+use crate::shard::TxnId;
 use alloc::format;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -50,7 +52,7 @@ impl Gateway {
                 | TransactionControl::Prepare(_)
         );
         if failed && !allowed_after_failure {
-            return Err(SqlError::new(TXN_ABORTED_MESSAGE));
+            return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
         }
         let state = match (control, open) {
             (TransactionControl::Begin(modes), None) => {
@@ -71,12 +73,12 @@ impl Gateway {
                         (writes, "READ WRITE"),
                     ];
                     if let Some((_, keyword)) =
-                        restricted_modes.iter().find(|it| it.0 && txn.snapshot.is_some())
+                        restricted_modes.iter().find(|(is_set, _)| *is_set && txn.snapshot.is_some())
                     {
                         txn.failed = true;
                         let message =
                             format!("SET TRANSACTION {keyword} must be called before any query");
-                        return Err(SqlError::new(message));
+                        return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
                     }
                     txn.modes.deferrable = modes.deferrable.or(txn.modes.deferrable);
                     txn.modes.level = modes.level.or(txn.modes.level);
@@ -100,7 +102,7 @@ impl Gateway {
             }
             (TransactionControl::FinishPrepared(..), Some(txn_id)) => {
                 self.transactions.fail(txn_id);
-                return Err(SqlError::new("this cannot run inside a transaction block"));
+                return Err(SqlError::new(SqlState::ActiveSqlTransaction, "COMMIT PREPARED and ROLLBACK PREPARED cannot run inside a transaction block"));
             }
             (TransactionControl::Commit, None) => command_complete("COMMIT"),
             (
@@ -141,10 +143,10 @@ impl Gateway {
     }
 
     /// Rejects any statement in a failed transaction, and writes in a read-only one.
-    pub(super) fn check_allowed(&self, txn_id: u64, statement: &Statement) -> SqlResult<()> {
+    pub(super) fn check_allowed(&self, txn_id: TxnId, statement: &Statement) -> SqlResult<()> {
         let Some(txn) = self.transactions.open.get(&txn_id) else { return Ok(()) };
         if txn.failed {
-            return Err(SqlError::new(TXN_ABORTED_MESSAGE));
+            return Err(SqlError::new(SqlState::InFailedSqlTransaction, TXN_ABORTED_MESSAGE));
         }
         let command = match statement {
             Statement::Insert(_) => "INSERT",
@@ -155,7 +157,7 @@ impl Gateway {
         };
         if txn.modes.read_only == Some(true) {
             let message = format!("cannot execute {command} in a read-only transaction");
-            return Err(SqlError::new(message));
+            return Err(SqlError::new(SqlState::ReadOnlySqlTransaction, message));
         }
         Ok(())
     }
@@ -165,12 +167,13 @@ impl Gateway {
     pub(super) fn plan_locking_select(&mut self, query: &Query) -> SqlResult<JobState> {
         let Some(first) = query.locks.first() else { return self.query(query, None) };
         let QueryTerm::Select(select) = &query.first else {
-            return Err(SqlError::at(first.span, "only rows of tables can be locked"));
+            return Err(SqlError::at(SqlState::FeatureNotSupported, first.span, "FOR UPDATE and FOR SHARE require a plain SELECT"));
         };
         let groups = !select.group_by.is_empty() || select.having.is_some() || select.distinct;
         if groups || !select.distinct_on.is_empty() || !query.rest.is_empty() {
-            let message = "rows cannot be locked that are grouped, DISTINCT or of several queries";
-            return Err(SqlError::at(first.span, message));
+            let message = "FOR UPDATE and FOR SHARE are not allowed with GROUP BY, HAVING, \
+             DISTINCT or set operations";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, first.span, message));
         }
         let (mut select, mut targets, mut wait_policy) =
             (select.clone(), Vec::new(), LockWaitPolicy::Wait);
@@ -185,8 +188,8 @@ impl Gateway {
             if let Some(name) =
                 lock.tables.iter().find(|of| !tables.iter().any(|it| it.0.text == of.text))
             {
-                let message = format!("there is no table {} in this query", name.text);
-                return Err(SqlError::at(name.span, message));
+                let message = format!("relation \"{}\" in locking clause not found in FROM clause", name.text);
+                return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
             }
             if lock.wait_policy != LockWaitPolicy::Wait {
                 wait_policy = lock.wait_policy;
@@ -206,8 +209,8 @@ impl Gateway {
         }
         select.items.append(&mut row_id_items);
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
-        let limit = binder.eval_row_count(query.limit.as_ref())?;
-        let offset = binder.eval_row_count(query.offset.as_ref())?.unwrap_or(0);
+        let limit = binder.eval_limit(query.limit.as_ref())?;
+        let offset = binder.eval_offset(query.offset.as_ref())?.unwrap_or(0);
         let unlimited = Query {
             first: QueryTerm::Select(select),
             limit: None,
@@ -233,7 +236,7 @@ impl Gateway {
 }
 
 fn no_transaction_error(keyword: &str) -> SqlError {
-    SqlError::new(format!("{keyword} can only be used in transaction blocks"))
+    SqlError::new(SqlState::NoActiveSqlTransaction, format!("{keyword} can only be used in transaction blocks"))
 }
 
 /// Returns the strongest lock that any locking clause requests on a table.

@@ -6,14 +6,14 @@ use crate::error::SqlResult;
 use crate::parse::ast::Cte;
 
 impl Gateway {
-    /// Runs `begin` with the CTEs in scope.
+    /// Runs `plan_statement` with the CTEs in scope.
     pub(super) fn with_ctes(
         &mut self,
         ctes: &[Cte],
-        begin: impl FnOnce(&mut Self) -> SqlResult<JobState>,
+        plan_statement: impl FnOnce(&mut Self) -> SqlResult<JobState>,
     ) -> SqlResult<JobState> {
         self.catalog.statement_ctes = ctes.to_vec();
-        let state = begin(self);
+        let state = plan_statement(self);
         self.catalog.statement_ctes.clear();
         state
     }

@@ -5,6 +5,7 @@ use super::global_index::send_rounds;
 use super::job::JobState;
 use super::write::WriteOptions;
 use super::{Gateway, Reply};
+use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::{Column, Index, Table, View};
 use crate::error::{SqlError, SqlResult};
@@ -32,8 +33,8 @@ pub(super) fn command_complete(tag: &str) -> JobState {
 pub(super) fn parse_choice<T: Copy>(keyword: &Ident, choices: &[(&str, T)]) -> SqlResult<T> {
     choices.iter().find(|it| it.0 == keyword.text).map(|it| it.1).ok_or_else(|| {
         let keywords: Vec<&str> = choices.iter().map(|it| it.0).collect();
-        SqlError::at(keyword.span, format!("{} is not known here", keyword.text))
-            .hint(format!("there are {}", keywords.join(", ")))
+        SqlError::at(SqlState::InvalidParameterValue, keyword.span, format!("unrecognized option \"{}\"", keyword.text))
+            .hint(format!("expected one of: {}", keywords.join(", ")))
     })
 }
 
@@ -56,7 +57,7 @@ impl Gateway {
         if if_not_exists {
             return Ok(true);
         }
-        Err(SqlError::at(name.span, format!("there is a {object_kind} {} already", name.text)))
+        Err(SqlError::at(SqlState::DuplicateTable, name.span, format!("{object_kind} \"{}\" already exists", name.text)))
     }
 
     pub(super) fn create_view(&mut self, create: &CreateView) -> SqlResult<JobState> {
@@ -67,7 +68,7 @@ impl Gateway {
         // Bind the query now to reject an invalid view at creation.
         let bound = Binder::new(&self.catalog, self.settings.dialect).bind(&create.query)?;
         if let Some(extra) = create.columns.get(bound.names.len()) {
-            return Err(SqlError::at(extra.span, "there are more names than columns"));
+            return Err(SqlError::at(SqlState::SyntaxError, extra.span, "CREATE VIEW specifies more column names than columns"));
         }
         let view = View { columns: create.columns.clone(), query: create.query.clone() };
         self.catalog.views.insert(create.name.text.clone(), Rc::new(view));
@@ -101,15 +102,15 @@ impl Gateway {
             }
             if columns.len() != bound.names.len() {
                 let message =
-                    format!("the query gives {} columns, not {}", bound.names.len(), columns.len());
-                return Err(SqlError::at(create.name.span, message));
+                    format!("query returns {} columns, but the table has {}", bound.names.len(), columns.len());
+                return Err(SqlError::at(SqlState::SyntaxError, create.name.span, message));
             }
             source = Some(self.plan_read(bound.plan, &binder.columns, false)?);
         }
         if columns.len() > limits::MAX_COLUMNS {
             let message =
-                format!("{} columns are more than {}", columns.len(), limits::MAX_COLUMNS);
-            return Err(SqlError::at(create.name.span, message));
+                format!("table has {} columns, but tables can have at most {}", columns.len(), limits::MAX_COLUMNS);
+            return Err(SqlError::at(SqlState::TooManyColumns, create.name.span, message));
         }
         let mut table = Table {
             name: create.name.text.clone(),
@@ -150,8 +151,8 @@ impl Gateway {
     ) -> SqlResult<Vec<Column>> {
         for spec in &create.columns {
             if columns.iter().any(|it| it.name == spec.name.text) {
-                let message = format!("there are two columns {}", spec.name.text);
-                return Err(SqlError::at(spec.name.span, message));
+                let message = format!("column \"{}\" specified more than once", spec.name.text);
+                return Err(SqlError::at(SqlState::DuplicateColumn, spec.name.span, message));
             }
             let mut default = Value::Null;
             if let Some(expr) = &spec.default {
@@ -160,8 +161,8 @@ impl Gateway {
             let name = spec.name.text.clone();
             let (kind, auto_generated) = (spec.data_type, spec.is_identity);
             if auto_generated && !kind.is_integer() && !matches!(kind, Type::Uuid | Type::Text) {
-                let message = format!("{} cannot be counted up", kind.name());
-                return Err(SqlError::at(spec.name.span, message));
+                let message = format!("identity column type must be an integer, uuid or text, not {}", kind.name());
+                return Err(SqlError::at(SqlState::InvalidParameterValue, spec.name.span, message));
             }
             columns.push(Column {
                 name,
@@ -184,7 +185,7 @@ impl Gateway {
         let columns =
             names.iter().map(|it| column_position(table, it)).collect::<SqlResult<Vec<usize>>>()?;
         if primary && table.indexes.iter().any(|it| it.primary) {
-            return Err(SqlError::at(names[0].span, "there is a primary key already"));
+            return Err(SqlError::at(SqlState::InvalidTableDefinition, names[0].span, "multiple primary keys are not allowed"));
         }
         if let ([at], true) = (&*columns, primary)
             && create
@@ -263,8 +264,8 @@ impl Gateway {
             if create.if_not_exists {
                 return Ok(command_complete("CREATE INDEX"));
             }
-            let message = format!("there is an index {} already", create.name.text);
-            return Err(SqlError::at(create.name.span, message));
+            let message = format!("index \"{}\" already exists", create.name.text);
+            return Err(SqlError::at(SqlState::DuplicateTable, create.name.span, message));
         }
         let positions = |names: &[Ident]| -> SqlResult<Vec<usize>> {
             names.iter().map(|it| column_position(&table, it)).collect()
@@ -287,8 +288,8 @@ impl Gateway {
             let others = table.indexes.iter().filter(|it| it.scope != IndexScope::Local);
             if others.count() >= limits::MAX_GLOBAL_INDEXES {
                 let message =
-                    format!("a table has at most {} global indexes", limits::MAX_GLOBAL_INDEXES);
-                return Err(SqlError::at(create.name.span, message));
+                    format!("tables can have at most {} global indexes", limits::MAX_GLOBAL_INDEXES);
+                return Err(SqlError::at(SqlState::ProgramLimitExceeded, create.name.span, message));
             }
         }
         index.backing_table = self.global_index_table(&table, &index);
@@ -315,7 +316,7 @@ impl Gateway {
         );
         let statements = crate::parse::parse(&text, self.settings.dialect)?;
         let Some((Statement::Query(query), _)) = statements.first() else {
-            return Err(SqlError::new("equal rows could not be looked for"));
+            return Err(SqlError::new(SqlState::InternalError, "could not build the query for duplicate keys"));
         };
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let plan = binder.bind(query)?.plan;
@@ -341,8 +342,7 @@ impl Gateway {
             table.check_unique(index, rows)?;
             rounds.append(&mut self.backfill(&table, index, rows));
         } else if let (Some(row), Some(index)) = (rows.first(), index) {
-            let error = table.unique_violation(index, row);
-            return Err(SqlError::new(format!("more than one row: {}", error.message)));
+            return Err(table.index_build_violation(index, row));
         }
         self.catalog.tables.insert(table.name.clone(), table);
         Ok(send_rounds(rounds, "CREATE INDEX"))
@@ -353,8 +353,8 @@ impl Gateway {
             && !self.catalog.tables.contains_key(&name.text)
             && self.catalog.table_of_index(&name.text).is_none()
         {
-            let message = format!("there is no table or index {}", name.text);
-            return Err(SqlError::at(name.span, message));
+            let message = format!("relation \"{}\" does not exist", name.text);
+            return Err(SqlError::at(SqlState::UndefinedTable, name.span, message));
         }
         Ok(command_complete("REINDEX"))
     }
@@ -384,9 +384,9 @@ impl Gateway {
                 if let Some(table) = self.catalog.table_of_index(name) {
                     let mut new = (**table).clone();
                     if new.indexes.iter().any(|it| it.name == *name && it.primary) {
-                        return Err(SqlError::at(
+                        return Err(SqlError::at(SqlState::DependentObjectsStillExist,
                             drop.name.span,
-                            "the primary key stays with its table",
+                            "cannot drop the index of a primary key",
                         ));
                     }
                     let dropped = new.indexes.iter().filter(|it| it.name == *name);
@@ -402,13 +402,17 @@ impl Gateway {
             }
         };
         if let Some(other) = other {
-            let message = format!("{name} is a {other}, not a {keyword}");
-            return Err(SqlError::at(drop.name.span, message)
-                .hint(format!("DROP {} drops it", other.to_uppercase())));
+            let message = format!("\"{name}\" is not a {keyword}");
+            return Err(SqlError::at(SqlState::WrongObjectType, drop.name.span, message)
+                .hint(format!("use DROP {} to remove a {other}", other.to_uppercase())));
         }
         if drop.if_exists {
             return Ok(command_complete(&format!("DROP {}", keyword.to_uppercase())));
         }
-        Err(SqlError::at(drop.name.span, format!("there is no {keyword} {name}")))
+        let state = match drop.object_type {
+            ObjectType::Table | ObjectType::View => SqlState::UndefinedTable,
+            ObjectType::Index => SqlState::UndefinedObject,
+        };
+        Err(SqlError::at(state, drop.name.span, format!("{keyword} \"{name}\" does not exist")))
     }
 }

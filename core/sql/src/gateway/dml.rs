@@ -9,6 +9,7 @@ use super::row_locks::{RowLocker, changes_unique_key};
 use super::ssi::predicate_locks;
 use super::write::{RowChanges, WriteExecution, WriteOptions};
 use super::{Gateway, Reply, default};
+use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::Table;
 use crate::csv;
@@ -42,7 +43,7 @@ pub(super) enum Continuation {
     LockingSelect(Box<LockingSelect>),
     /// Lock the rows before running the wrapped continuation.
     LockRows(Box<RowLocker>),
-    /// Insert the rows; the vector gives the target column of each value.
+    /// Insert the rows; `positions` gives the target column of each value.
     Insert(Rc<Table>, Vec<usize>, WriteOptions),
     /// Each row holds the old values, the row ID, new values for the listed columns, and joined
     /// columns for RETURNING.
@@ -117,10 +118,10 @@ impl Gateway {
             return Ok(Rc::clone(table));
         }
         if self.catalog.views.contains_key(&name.text) {
-            let message = format!("{} is a view, so its rows cannot be changed", name.text);
-            return Err(SqlError::at(name.span, message));
+            let message = format!("cannot modify view \"{}\"", name.text);
+            return Err(SqlError::at(SqlState::WrongObjectType, name.span, message));
         }
-        let error = SqlError::at(name.span, format!("there is no table {}", name.text));
+        let error = SqlError::at(SqlState::UndefinedTable, name.span, format!("relation \"{}\" does not exist", name.text));
         Err(error.with_suggestion(shardlab_base::text::nearest(
             &name.text,
             self.catalog.relation_names(),
@@ -168,8 +169,8 @@ impl Gateway {
             || given < expected && (!insert.columns.is_empty() || self.settings.dialect.is_sqlite())
         {
             let message =
-                format!("{expected} values are wanted for {}, but {given} are given", table.name);
-            return Err(SqlError::at(insert.table.span, message));
+                format!("INSERT into \"{}\" has {given} expressions for {expected} target columns", table.name);
+            return Err(SqlError::at(SqlState::SyntaxError, insert.table.span, message));
         }
         let read = self.plan_read(bound.plan, &binder.columns, false)?;
         Ok(JobState::Read(read.into(), Continuation::Insert(table, positions, options)))
@@ -184,8 +185,8 @@ impl Gateway {
         let (mut rows, mut skip_header) = (Vec::new(), given.header);
         csv::read(&given.text, &mut |cells| {
             if cells.len() != positions.len() {
-                return Err(SqlError::new(format!(
-                    "{} values are wanted, not {}",
+                return Err(SqlError::new(SqlState::BadCopyFileFormat, format!(
+                    "expected {} fields, found {}",
                     positions.len(),
                     cells.len()
                 )));
@@ -214,7 +215,7 @@ impl Gateway {
                     ..Reply::default()
                 }));
             }
-            Continuation::ExplainAnalyze(_) => return Err(SqlError::new("the plan was not kept")),
+            Continuation::ExplainAnalyze(_) => return Err(SqlError::new(SqlState::InternalError, "EXPLAIN ANALYZE has no plan to report")),
             Continuation::AlterTable(alteration) => return self.alter_table(*alteration, rows),
             Continuation::LockingSelect(lock) => {
                 let (output_width, offset) = (lock.names.len(), lock.offset as usize);
@@ -287,7 +288,7 @@ impl Gateway {
         table.sharding.shard(row, self.settings.shards)
     }
 
-    /// Builds a row from the values `given` for `positions`, filling in defaults, generated values
+    /// Builds a row from the `values` for `positions`, filling in defaults, generated values
     /// and the row ID.
     fn build_row(&mut self, table: &Table, positions: &[usize], given: &[Value]) -> SqlResult<Row> {
         let mut row: Vec<Value> = table.columns.iter().map(|it| it.default.clone()).collect();
@@ -313,8 +314,8 @@ impl Gateway {
                 Value::Null => row[at] = Value::Integer(row_id),
                 Value::Integer(explicit_id) => row_id = explicit_id,
                 _ => {
-                    return Err(SqlError::new(format!(
-                        "{} is a whole number",
+                    return Err(SqlError::new(SqlState::DatatypeMismatch, format!(
+                        "column \"{}\" requires an integer value",
                         table.columns[at].name
                     )));
                 }
@@ -332,7 +333,8 @@ impl Gateway {
         for (value, column) in row.iter_mut().zip(&table.columns) {
             if value.is_null() {
                 if column.not_null {
-                    return Err(SqlError::new(format!("{} must have a value", column.name)));
+                    let message = format!("null value in column \"{}\" of relation \"{}\" violates not-null constraint", column.name, table.name);
+                    return Err(SqlError::new(SqlState::NotNullViolation, message));
                 }
                 continue;
             }
@@ -350,8 +352,8 @@ impl Gateway {
         let run = Executor { dialect, store: None, stage_outputs: &[], outer: None, meter: &meter };
         for (check_text, check) in &table.checks {
             if run.evaluate_predicate(check, &row)? == Some(false) {
-                return Err(SqlError::new(format!(
-                    "{} allows no such row: {check_text}",
+                return Err(SqlError::new(SqlState::CheckViolation, format!(
+                    "new row for relation \"{}\" violates check constraint: {check_text}",
                     table.name
                 )));
             }
@@ -366,6 +368,7 @@ impl Gateway {
 /// Generates a deterministic version 4 UUID.
 fn uuid(column: &str, number: i64) -> SqlResult<Value> {
     let mut rng = Rng::derive(StableHasher::of(&Value::text(column)), number as u64);
+    // Set the version and variant bits (RFC 9562).
     let (high, low) = (rng.next_u64() & !0xf000 | 0x4000, rng.next_u64() >> 2 | 1 << 63);
     cast(&Value::text(&format!("{high:016x}{low:016x}")), Type::Uuid, Dialect::Postgres)
 }
@@ -403,9 +406,9 @@ pub(super) fn as_row_id(value: &Value) -> i64 {
 
 pub(super) fn column_position(table: &Table, name: &Ident) -> SqlResult<usize> {
     table.column_position(&name.text).ok_or_else(|| {
-        let message = format!("{} has no column {}", table.name, name.text);
+        let message = format!("column \"{}\" of relation \"{}\" does not exist", name.text, table.name);
         let names = table.columns.iter().map(|it| it.name.as_str());
-        SqlError::at(name.span, message)
+        SqlError::at(SqlState::UndefinedColumn, name.span, message)
             .with_suggestion(shardlab_base::text::nearest(&name.text, names))
     })
 }

@@ -20,7 +20,7 @@ pub(super) struct StageStats {
 }
 
 impl QueryExecution {
-    /// Renders the plan. For ANALYZE, `run` holds the result row count and the network traffic.
+    /// Renders the plan. For ANALYZE, `actual` holds the result row count and the network traffic.
     pub(super) fn explain_output(
         &self,
         explain: ExplainOptions,
@@ -40,7 +40,7 @@ impl QueryExecution {
         self.annotate(&mut plan);
         let mut lines = plan.lines();
         if let Some((rows, traffic)) = run {
-            lines.push(format!("measured: {rows} rows in the end; {}", traffic.summary()));
+            lines.push(format!("Execution: {rows} rows returned; {}", traffic.summary()));
         }
         explain_reply(lines)
     }

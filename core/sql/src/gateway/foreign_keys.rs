@@ -5,6 +5,7 @@
 
 use super::Gateway;
 use super::write::RowChanges;
+use crate::SqlState;
 use crate::catalog::{Catalog, ForeignKeyConstraint, Table};
 use crate::error::{Span, SqlError, SqlResult};
 use crate::executor::KeyInterner;
@@ -53,8 +54,11 @@ fn name(text: &str) -> Ident {
     Ident { text: text.into(), span: Span::default() }
 }
 
+/// Upper bound on the height of a generated expression: OR, AND, comparison, operand.
+const GENERATED_EXPR_HEIGHT: u16 = 4;
+
 fn expr(kind: ExprKind) -> Expr {
-    Expr { kind, span: Span::default(), height: 4 }
+    Expr { kind, span: Span::default(), height: GENERATED_EXPR_HEIGHT }
 }
 
 fn column(table: &Table, at: usize) -> Expr {
@@ -168,8 +172,8 @@ impl Gateway {
                     "insert or update on table \"{}\" violates foreign key constraint \"{}\"",
                     table.name, foreign_key.name
                 );
-                let hint = format!("{} has no such row", other.name);
-                let expected_rows = Some((new.len(), SqlError::new(message).hint(hint)));
+                let hint = format!("the key is not present in table \"{}\"", other.name);
+                let expected_rows = Some((new.len(), SqlError::new(SqlState::ForeignKeyViolation, message).hint(hint)));
                 let statement =
                     select_for_key_share(other, &foreign_key.referenced_columns, &new, None);
                 all.push(ForeignKeyAction { statement, expected_rows });
@@ -205,7 +209,7 @@ impl Gateway {
                         select_for_key_share(other, &foreign_key.columns, &removed_keys, Some(1));
                     all.push(ForeignKeyAction {
                         statement,
-                        expected_rows: Some((0, SqlError::new(message))),
+                        expected_rows: Some((0, SqlError::new(SqlState::ForeignKeyViolation, message))),
                     });
                 }
                 ReferentialAction::SetNull => {
@@ -286,9 +290,10 @@ impl Gateway {
             };
             let is_unique = other.indexes.iter().any(|it| it.is_unique_key() && same(&it.columns));
             if !is_unique || targets.len() != columns.len() {
-                let message = format!("nothing in {} is unique in these columns", other.name);
-                return Err(SqlError::at(spec.table.span, message)
-                    .hint("a foreign key names a primary key, or other columns that are unique"));
+                let message = format!("there is no unique constraint matching given keys for \
+                 referenced table \"{}\"", other.name);
+                return Err(SqlError::at(SqlState::InvalidForeignKey, spec.table.span, message)
+                    .hint("a foreign key must reference a primary key or unique columns"));
             }
             let names: Vec<&str> = spec.columns.iter().map(|it| it.text.as_str()).collect();
             let name = format!("{}_{}_fkey", table.name, names.join("_"));
@@ -312,8 +317,8 @@ impl Gateway {
         match referencing.next() {
             None => Ok(()),
             Some((other, _)) => {
-                let message = format!("rows of {} name those of {}", other.name, table.text);
-                Err(SqlError::at(table.span, message).hint("drop that table first"))
+                let message = format!("cannot drop table \"{}\" because table \"{}\" references it", table.text, other.name);
+                Err(SqlError::at(SqlState::DependentObjectsStillExist, table.span, message).hint("drop the referencing table first"))
             }
         }
     }

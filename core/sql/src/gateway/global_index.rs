@@ -10,6 +10,7 @@ use super::ddl::command_complete;
 use super::dml::as_row_id;
 use super::job::JobState;
 use super::write::RowChanges;
+use crate::SqlState;
 use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::Ident;
@@ -31,6 +32,14 @@ pub(super) type IndexDelta = BTreeMap<i64, (Option<Row>, Option<Row>)>;
 
 /// Pending changes by index name.
 pub(super) type AsyncIndexDeltas = Vec<(String, IndexDelta)>;
+
+/// One shard's part of a write.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ShardWrite {
+    /// IDs of the rows to delete.
+    pub(super) deleted: Vec<i64>,
+    pub(super) inserted: Vec<Row>,
+}
 
 /// Returns `None` for a row outside a partial index or with a NULL leading key, which no lookup can
 /// match.
@@ -57,12 +66,12 @@ pub(super) fn index_delta(table: &Table, index: &Index, change: &RowChanges) -> 
     delta
 }
 
-pub(super) fn write_round(table: &Table, per_shard: Vec<(Vec<i64>, Vec<Row>)>) -> RequestRound {
+pub(super) fn write_round(table: &Table, per_shard: Vec<ShardWrite>) -> RequestRound {
     let per_shard = per_shard.into_iter().enumerate();
     let per_shard =
-        per_shard.filter(|(_, (deleted, inserted))| !deleted.is_empty() || !inserted.is_empty());
+        per_shard.filter(|(_, ShardWrite { deleted, inserted })| !deleted.is_empty() || !inserted.is_empty());
     per_shard
-        .map(|(shard, (deleted, inserted))| {
+        .map(|(shard, ShardWrite { deleted, inserted })| {
             (shard, ShardRequest::Write(table.name.clone(), deleted, inserted))
         })
         .collect()
@@ -95,12 +104,11 @@ impl Gateway {
     }
 
     pub(super) fn index_write_round(&self, entries: &Table, delta: &IndexDelta) -> RequestRound {
-        let mut per_shard: Vec<(Vec<i64>, Vec<Row>)> =
-            vec![Default::default(); self.settings.shards];
+        let mut per_shard = vec![ShardWrite::default(); self.settings.shards];
         let shard = |entry: &Row| self.shard_of(entries, entry);
         for (row_id, (old, new)) in delta.iter().filter(|(_, (old, new))| old != new) {
-            old.iter().for_each(|it| per_shard[shard(it)].0.push(*row_id));
-            new.iter().for_each(|it| per_shard[shard(it)].1.push(Rc::clone(it)));
+            old.iter().for_each(|it| per_shard[shard(it)].deleted.push(*row_id));
+            new.iter().for_each(|it| per_shard[shard(it)].inserted.push(Rc::clone(it)));
         }
         write_round(entries, per_shard)
     }
@@ -152,10 +160,10 @@ impl Gateway {
         }
     }
 
-    /// REFRESH INDEX: empties the outbox of an index.
+    /// REFRESH INDEX: applies the changes waiting in the index's outbox.
     pub(super) fn refresh_index(&mut self, name: &Ident) -> SqlResult<JobState> {
         let Some(index) = self.catalog.index(&name.text) else {
-            return Err(SqlError::at(name.span, format!("there is no index {}", name.text)));
+            return Err(SqlError::at(SqlState::UndefinedObject, name.span, format!("index \"{}\" does not exist", name.text)));
         };
         let pending = index.backing_table.as_ref().zip(self.outbox.remove(&name.text));
         let round = pending.map(|(entries, delta)| self.index_write_round(entries, &delta));

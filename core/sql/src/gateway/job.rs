@@ -8,10 +8,11 @@ use super::read::{QueryExecution, QueryStep};
 use super::row_locks::{LockProgress, RowLocker};
 use super::write::{WriteExecution, WriteStep};
 use super::{Gateway, Reply, Traffic};
+use crate::SqlState;
 use crate::distributed_planner::ExplainNode;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::statement::{Statement, TransactionModes};
-use crate::shard::{RecheckRows, ShardRequest, ShardResponse};
+use crate::shard::{RecheckRows, ShardRequest, ShardResponse, TxnId};
 use alloc::boxed::Box;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -36,7 +37,7 @@ pub struct StatementJob {
 /// The transaction of a statement.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct StatementTxn {
-    pub(super) txn_id: u64,
+    pub(super) txn_id: TxnId,
     /// The transaction ends with this statement.
     pub(super) autocommit: bool,
 }
@@ -126,8 +127,8 @@ impl StatementJob {
         };
         let begun = gateway.check_allowed(txn.txn_id, statement).and_then(|()| {
             if is_ddl(statement) {
-                let message = "tables, views and indexes cannot change inside a transaction block";
-                return Err(SqlError::new(message));
+                let message = "DDL cannot run inside a transaction block";
+                return Err(SqlError::new(SqlState::ActiveSqlTransaction, message));
             }
             gateway.transactions.begin_statement(txn.txn_id);
             gateway.current_txn = Some(txn.txn_id);
@@ -157,7 +158,7 @@ impl StatementJob {
     }
 
     #[must_use]
-    pub fn transaction(&self) -> Option<u64> {
+    pub fn transaction(&self) -> Option<TxnId> {
         self.txn.map(|txn| txn.txn_id)
     }
 
@@ -378,8 +379,8 @@ impl Gateway {
             Statement::Query(query) => self.query(query, None),
             Statement::Explain(explain, statement) => match &**statement {
                 Statement::Query(query) => self.query(query, Some(*explain)),
-                _ if explain.analyze => Err(SqlError::new(
-                    "EXPLAIN ANALYZE runs queries alone, nothing that changes rows",
+                _ if explain.analyze => Err(SqlError::new(SqlState::FeatureNotSupported,
+                    "EXPLAIN ANALYZE supports only queries",
                 )),
                 Statement::Update(it) => {
                     self.with_ctes(&it.with, |gateway| gateway.update(it, Some(*explain)))
@@ -387,7 +388,7 @@ impl Gateway {
                 Statement::Delete(it) => {
                     self.with_ctes(&it.with, |gateway| gateway.delete(it, Some(*explain)))
                 }
-                _ => Err(SqlError::new("EXPLAIN tells of queries, UPDATE and DELETE")),
+                _ => Err(SqlError::new(SqlState::FeatureNotSupported, "EXPLAIN supports only queries, UPDATE and DELETE")),
             },
             Statement::CreateTable(create) => self.create_table(create),
             Statement::CreateIndex(create) => self.create_index(create),
@@ -400,7 +401,7 @@ impl Gateway {
             Statement::AlterTable(name, alteration) => self.plan_alter_table(name, alteration),
             Statement::RefreshIndex(name) => self.refresh_index(name),
             Statement::Set(name, value) => self.set(name, value.as_ref()),
-            Statement::Transaction(_) => Err(SqlError::new("this stands alone")),
+            Statement::Transaction(_) => Err(SqlError::new(SqlState::InternalError, "transaction control statements cannot be planned")),
         }
     }
 }

@@ -7,11 +7,11 @@
 use super::Gateway;
 use super::lock::LockTarget;
 use super::transaction::Transaction;
-use super::write::{WriteExecution, WritePhase};
+use super::write::{Probe, WriteExecution, WritePhase};
 use crate::error::SqlResult;
 use crate::parse::ast::LockStrength;
 use crate::parse::statement::ConflictResolution;
-use crate::shard::ShardResponse;
+use crate::shard::{ShardResponse, TxnId};
 use crate::value::Value;
 use alloc::collections::{BTreeMap, BTreeSet};
 use alloc::rc::Rc;
@@ -20,6 +20,15 @@ use alloc::vec::Vec;
 
 /// Row IDs by index position and key.
 type ExistingRows = BTreeMap<(usize, Vec<Value>), Vec<i64>>;
+
+/// Identifies the key of one new row in one unique index.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct KeyPosition {
+    /// Position among the inserted rows.
+    row: usize,
+    /// Position among the table's indexes.
+    index: usize,
+}
 
 impl Gateway {
     pub(super) fn current_transaction_mut(&mut self) -> Option<&mut Transaction> {
@@ -49,7 +58,7 @@ impl WriteExecution {
                 let target = LockTarget::Key(Rc::clone(&name), at, key);
                 if let Err(blockers) = locks.try_acquire(txn_id, target, LockStrength::Update, true)
                 {
-                    self.contended_keys.push((row_index, at, blockers));
+                    self.contended_keys.push((KeyPosition { row: row_index, index: at }, blockers));
                 }
             }
         }
@@ -70,7 +79,7 @@ impl WriteExecution {
     pub(super) fn check_key_locks(
         &mut self,
         gateway: &mut Gateway,
-        probes: &[(usize, usize)],
+        probes: &[Probe],
         answers: &[ShardResponse],
     ) -> SqlResult<bool> {
         let Some(txn_id) = gateway.current_txn else { return Ok(true) };
@@ -87,11 +96,11 @@ impl WriteExecution {
         // it holds none, since the row may be skipped.
         let tolerates_conflict =
             self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
-        for (row_index, row) in self.change.inserted.iter().enumerate().take(blocked_at.0 + 1) {
-            let index_limit = if row_index < blocked_at.0 {
+        for (row_index, row) in self.change.inserted.iter().enumerate().take(blocked_at.row + 1) {
+            let index_limit = if row_index < blocked_at.row {
                 usize::MAX
             } else {
-                blocked_at.1 * usize::from(!tolerates_conflict)
+                blocked_at.index * usize::from(!tolerates_conflict)
             };
             let unique = self.table.indexes.iter().enumerate().filter(|(_, it)| it.unique);
             for (at, index) in unique.take_while(|(at, _)| *at < index_limit) {
@@ -112,13 +121,13 @@ impl WriteExecution {
     }
 
     /// Collects the probed rows that this statement does not delete.
-    fn existing_rows(&self, probes: &[(usize, usize)], answers: &[ShardResponse]) -> ExistingRows {
+    fn existing_rows(&self, probes: &[Probe], answers: &[ShardResponse]) -> ExistingRows {
         let mut deleted = BTreeSet::new();
         for (_, row_id) in &self.change.deleted {
             deleted.insert(*row_id);
         }
         let mut existing = ExistingRows::new();
-        for ((_, at), answer) in probes.iter().zip(answers) {
+        for (Probe { index: at, .. }, answer) in probes.iter().zip(answers) {
             let ShardResponse::Rows(rows) = answer else { continue };
             for row in rows {
                 let Some(Value::Integer(row_id)) = row.last() else { continue };
@@ -137,10 +146,10 @@ impl WriteExecution {
     fn find_blockers(
         &self,
         gateway: &mut Gateway,
-        txn_id: u64,
-        probes: &[(usize, usize)],
+        txn_id: TxnId,
+        probes: &[Probe],
         existing: &ExistingRows,
-    ) -> SqlResult<(Vec<u64>, (usize, usize))> {
+    ) -> SqlResult<(Vec<TxnId>, KeyPosition)> {
         if existing.is_empty() && self.contended_keys.is_empty() {
             return Ok(Default::default());
         }
@@ -148,10 +157,11 @@ impl WriteExecution {
         // modified.
         let tolerates_conflict =
             self.options.on_conflict.is_some() || self.options.conflict != ConflictResolution::Fail;
-        let is_probed = |at: &usize| probes.iter().any(|(_, probes)| probes == at);
+        let is_probed = |at: &usize| probes.iter().any(|probe| probe.index == *at);
         let indexes: Vec<usize> = (0..self.table.indexes.len()).filter(is_probed).collect();
         for (row_index, row) in self.change.inserted.iter().enumerate() {
             for at in &indexes {
+            let key_position = KeyPosition { row: row_index, index: *at };
                 let row_ids = existing.get(&(*at, self.table.indexes[*at].key(row)));
                 for row_id in row_ids.into_iter().flatten() {
                     let blockers = self.conflicting_row_blockers(
@@ -161,7 +171,7 @@ impl WriteExecution {
                         tolerates_conflict,
                     )?;
                     if !blockers.is_empty() {
-                        return Ok((blockers, (row_index, *at)));
+                        return Ok((blockers, key_position));
                     }
                 }
                 if row_ids.is_some() {
@@ -172,9 +182,9 @@ impl WriteExecution {
                     break;
                 }
                 if let Some((.., blockers)) =
-                    self.contended_keys.iter().find(|it| it.0 == row_index && it.1 == *at)
+                    self.contended_keys.iter().find(|(contended, _)| *contended == key_position)
                 {
-                    return Ok((blockers.clone(), (row_index, *at)));
+                    return Ok((blockers.clone(), key_position));
                 }
             }
         }
@@ -185,26 +195,26 @@ impl WriteExecution {
     fn conflicting_row_blockers(
         &self,
         gateway: &mut Gateway,
-        txn_id: u64,
+        txn_id: TxnId,
         row_id: i64,
         tolerates_conflict: bool,
-    ) -> SqlResult<Vec<u64>> {
+    ) -> SqlResult<Vec<TxnId>> {
         let name: Rc<str> = self.table.name.as_str().into();
         let modifies_row =
             self.options.on_conflict.as_ref().is_some_and(|on_conflict| on_conflict.is_do_update())
                 || self.options.conflict == ConflictResolution::Replace;
         let target = LockTarget::Row(Rc::clone(&name), row_id);
         let locks = &mut gateway.transactions.locks;
-        if let Some(blockers) = locks.writer(txn_id, &target) {
+        if let Some(writer) = locks.writer(txn_id, &target) {
             // Queue for the row so that later writers cannot change it before the recheck.
             locks.record_denied(txn_id, target, LockStrength::Share);
-            return Ok(vec![blockers]);
+            return Ok(vec![writer]);
         }
         // A committing transaction's rows reach their shard before the commit completes.
-        if let Some(blockers) =
+        if let Some(writer) =
             gateway.transactions.committing_writer(&name, row_id).filter(|it| *it != txn_id)
         {
-            return Ok(vec![blockers]);
+            return Ok(vec![writer]);
         }
         let locks = &mut gateway.transactions.locks;
         if modifies_row

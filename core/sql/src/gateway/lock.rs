@@ -6,21 +6,21 @@
 
 use crate::parse::ast::LockStrength;
 use crate::value::Value;
+use crate::shard::TxnId;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum LockTarget {
-    /// Table name and row ID.
     Row(Rc<str>, i64),
-    /// Table name, position of a unique index, and key.
+    /// A key of a unique index.
     Key(Rc<str>, usize, Vec<Value>),
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Lock {
-    txn_id: u64,
+    txn_id: TxnId,
     strength: LockStrength,
     /// The holder also modifies the row.
     writes: bool,
@@ -32,11 +32,11 @@ struct Lock {
 #[derive(Clone, Debug, Default)]
 pub(super) struct LockTable {
     granted: BTreeMap<LockTarget, Vec<Lock>>,
-    waits_for: BTreeMap<u64, Vec<u64>>,
+    waits_for: BTreeMap<TxnId, Vec<TxnId>>,
     /// The lock that each waiting transaction requested.
-    queued: BTreeMap<u64, (LockTarget, LockStrength)>,
+    queued: BTreeMap<TxnId, (LockTarget, LockStrength)>,
     /// The latest denied request; `wait` moves it to `queued`.
-    last_denied: Option<(u64, LockTarget, LockStrength)>,
+    last_denied: Option<(TxnId, LockTarget, LockStrength)>,
     last_sequence: u64,
 }
 
@@ -53,11 +53,11 @@ impl LockTable {
     /// Acquires a lock, or returns the blocking transactions.
     pub(super) fn try_acquire(
         &mut self,
-        txn_id: u64,
+        txn_id: TxnId,
         target: LockTarget,
         strength: LockStrength,
         writes: bool,
-    ) -> Result<(), Vec<u64>> {
+    ) -> Result<(), Vec<TxnId>> {
         let others = self.blockers(txn_id, &target, strength);
         if !others.is_empty() {
             self.last_denied = Some((txn_id, target, strength));
@@ -76,7 +76,7 @@ impl LockTable {
     /// Makes the next `wait` queue for a lock without first trying to acquire it.
     pub(super) fn record_denied(
         &mut self,
-        txn_id: u64,
+        txn_id: TxnId,
         target: LockTarget,
         strength: LockStrength,
     ) {
@@ -85,17 +85,17 @@ impl LockTable {
 
     fn conflicting_holders(
         &self,
-        txn_id: u64,
+        txn_id: TxnId,
         target: &LockTarget,
         strength: LockStrength,
-    ) -> Vec<u64> {
+    ) -> Vec<TxnId> {
         let granted = self.granted.get(target).into_iter().flatten();
         let others = granted.filter(|it| it.txn_id != txn_id && conflicts(it.strength, strength));
         others.map(|it| it.txn_id).collect()
     }
 
     /// Returns the conflicting holders, or else the waiters for which the lock is reserved.
-    fn blockers(&self, txn_id: u64, target: &LockTarget, strength: LockStrength) -> Vec<u64> {
+    fn blockers(&self, txn_id: TxnId, target: &LockTarget, strength: LockStrength) -> Vec<TxnId> {
         let holders = self.conflicting_holders(txn_id, target, strength);
         let is_holder = self
             .granted
@@ -108,14 +108,14 @@ impl LockTable {
             .queued
             .iter()
             .filter(|(_, (wanted, other))| wanted == target && conflicts(*other, strength));
-        let waiter = waiter.filter(|(waiter, (_, other))| {
+        let unblocked = waiter.filter(|(waiter, (_, other))| {
             self.conflicting_holders(**waiter, target, *other).is_empty()
         });
-        waiter.map(|(waiter, _)| *waiter).collect()
+        unblocked.map(|(waiter, _)| *waiter).collect()
     }
 
     /// Returns another transaction that is modifying the target.
-    pub(super) fn writer(&self, txn_id: u64, target: &LockTarget) -> Option<u64> {
+    pub(super) fn writer(&self, txn_id: TxnId, target: &LockTarget) -> Option<TxnId> {
         let granted = self.granted.get(target)?;
         granted.iter().find(|it| it.txn_id != txn_id && it.writes).map(|it| it.txn_id)
     }
@@ -125,7 +125,7 @@ impl LockTable {
     }
 
     /// Releases the transaction's locks with sequence numbers of at least `from`.
-    pub(super) fn release(&mut self, txn_id: u64, from: u64) {
+    pub(super) fn release(&mut self, txn_id: TxnId, from: u64) {
         self.stop_waiting(txn_id);
         self.granted.retain(|_, granted| {
             granted.retain(|it| it.txn_id != txn_id || it.sequence < from);
@@ -134,7 +134,7 @@ impl LockTable {
     }
 
     /// Adds waits-for edges. Returns false if they would form a cycle.
-    pub(super) fn wait(&mut self, txn_id: u64, blockers: Vec<u64>) -> bool {
+    pub(super) fn wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> bool {
         let (mut stack, mut seen) = (blockers.clone(), Vec::new());
         while let Some(next) = stack.pop() {
             if next == txn_id {
@@ -156,21 +156,26 @@ impl LockTable {
         self.last_denied = None;
     }
 
-    pub(super) fn stop_waiting(&mut self, txn_id: u64) {
+    pub(super) fn stop_waiting(&mut self, txn_id: TxnId) {
         self.waits_for.remove(&txn_id);
         self.queued.remove(&txn_id);
     }
 
-    pub(super) fn waits_for(&self, txn_id: u64) -> &[u64] {
+    pub(super) fn waits_for(&self, txn_id: TxnId) -> &[TxnId] {
         self.waits_for.get(&txn_id).map_or(&[], Vec::as_slice)
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{LockTable, LockTarget};
+    use super::{LockTable, LockTarget, TxnId};
     use crate::parse::ast::LockStrength::{KeyShare, NoKeyUpdate, Share, Update};
     use alloc::vec;
+
+    const T1: TxnId = TxnId(1);
+    const T2: TxnId = TxnId(2);
+    const T3: TxnId = TxnId(3);
+    const T4: TxnId = TxnId(4);
 
     #[test]
     fn conflict_matrix_matches_postgresql() {
@@ -185,9 +190,9 @@ mod tests {
             for (other, compatible) in all.into_iter().zip(compatible) {
                 let mut locks = LockTable::default();
                 let row = || LockTarget::Row("t".into(), 1);
-                assert_eq!(locks.try_acquire(1, row(), one, false), Ok(()));
+                assert_eq!(locks.try_acquire(T1, row(), one, false), Ok(()));
                 assert_eq!(
-                    locks.try_acquire(2, row(), other, false).is_ok(),
+                    locks.try_acquire(T2, row(), other, false).is_ok(),
                     compatible,
                     "{one:?} {other:?}"
                 );
@@ -199,34 +204,34 @@ mod tests {
     fn own_locks_never_conflict() {
         let (mut locks, row) = (LockTable::default(), || LockTarget::Row("t".into(), 1));
         for strength in [Share, Update, KeyShare] {
-            assert_eq!(locks.try_acquire(1, row(), strength, true), Ok(()));
+            assert_eq!(locks.try_acquire(T1, row(), strength, true), Ok(()));
         }
-        assert_eq!(locks.try_acquire(2, row(), KeyShare, false), Err(vec![1]));
-        locks.release(1, 0);
-        assert_eq!(locks.try_acquire(2, row(), Update, false), Ok(()));
+        assert_eq!(locks.try_acquire(T2, row(), KeyShare, false), Err(vec![T1]));
+        locks.release(T1, 0);
+        assert_eq!(locks.try_acquire(T2, row(), Update, false), Ok(()));
     }
 
     #[test]
     fn released_lock_is_reserved_for_waiter() {
         let (mut locks, row) = (LockTable::default(), || LockTarget::Row("t".into(), 1));
-        assert_eq!(locks.try_acquire(1, row(), Share, false), Ok(()));
-        assert_eq!(locks.try_acquire(2, row(), Update, true), Err(vec![1]));
-        assert!(locks.wait(2, vec![1]));
+        assert_eq!(locks.try_acquire(T1, row(), Share, false), Ok(()));
+        assert_eq!(locks.try_acquire(T2, row(), Update, true), Err(vec![T1]));
+        assert!(locks.wait(T2, vec![T1]));
         // Transaction 2 is still blocked, so the lock is not yet reserved.
-        assert_eq!(locks.try_acquire(3, row(), Share, false), Ok(()));
-        locks.release(3, 0);
-        locks.release(1, 0);
-        assert_eq!(locks.try_acquire(4, row(), Share, false), Err(vec![2]));
-        assert_eq!(locks.try_acquire(2, row(), Update, true), Ok(()));
+        assert_eq!(locks.try_acquire(T3, row(), Share, false), Ok(()));
+        locks.release(T3, 0);
+        locks.release(T1, 0);
+        assert_eq!(locks.try_acquire(T4, row(), Share, false), Err(vec![T2]));
+        assert_eq!(locks.try_acquire(T2, row(), Update, true), Ok(()));
     }
 
     #[test]
     fn detects_deadlock() {
         let mut locks = LockTable::default();
-        assert!(locks.wait(1, vec![2]));
-        assert!(locks.wait(2, vec![3, 4]));
-        assert!(!locks.wait(4, vec![1]));
-        locks.release(2, 0);
-        assert!(locks.wait(4, vec![1]));
+        assert!(locks.wait(T1, vec![T2]));
+        assert!(locks.wait(T2, vec![T3, T4]));
+        assert!(!locks.wait(T4, vec![T1]));
+        locks.release(T2, 0);
+        assert!(locks.wait(T4, vec![T1]));
     }
 }

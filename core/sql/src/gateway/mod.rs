@@ -43,6 +43,7 @@ pub use transaction::TransactionManager;
 
 use super::catalog::Catalog;
 use super::statistics::Statistics;
+use crate::shard::TxnId;
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
@@ -61,7 +62,7 @@ pub struct Gateway {
     plan_cache: Vec<plan_cache::CachedPlan>,
     pub transactions: TransactionManager,
     /// The transaction of the executing statement.
-    current_txn: Option<u64>,
+    current_txn: Option<TxnId>,
     /// The session of the executing statement.
     session: u32,
     options: BTreeMap<u32, options::SessionOptions>,

@@ -2,8 +2,9 @@
 
 use super::dml::{as_row_id, column_position};
 use super::read::QueryExecution;
-use super::write::{WriteExecution, WritePhase, WriteStep};
+use super::write::{Probe, WriteExecution, WritePhase, WriteStep};
 use super::{Gateway, default};
+use crate::SqlState;
 use crate::bind::{Binder, RowProjection};
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
@@ -18,6 +19,16 @@ use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec;
 use alloc::vec::Vec;
+
+/// A new row that has the same arbiter key as an existing row.
+#[derive(Clone, Debug)]
+pub(super) struct RowConflict {
+    /// Position of the new row among the inserted rows.
+    new_position: usize,
+    /// The shard of the existing row.
+    shard: usize,
+    existing: Row,
+}
 
 #[derive(Clone, Debug)]
 pub(super) struct BoundOnConflict {
@@ -51,7 +62,7 @@ impl Gateway {
         for (name, expr) in set {
             let at = column_position(table, name)?;
             if positions.contains(&at) {
-                return Err(SqlError::at(name.span, format!("{} is set twice", name.text)));
+                return Err(SqlError::at(SqlState::SyntaxError, name.span, format!("multiple assignments to same column \"{}\"", name.text)));
             }
             positions.push(at);
             values.push(default::expand_expr(expr, table, at));
@@ -85,7 +96,7 @@ fn arbiters(
         || indexes().filter(|(_, it)| it.unique && it.partial.as_ref().is_none_or(is_implied));
     let found: Vec<usize> = match &on_conflict.target {
         ConflictTarget::Constraint(name) => {
-            unique().filter(|(_, it)| it.name == name.text).map(|(at, _)| at).collect()
+            unique().filter(|(_, it)| it.name == name.text).map(|(position, _)| position).collect()
         }
         ConflictTarget::Columns(names) => {
             let positions =
@@ -94,7 +105,7 @@ fn arbiters(
                 columns.iter().all(|it| positions.contains(it))
                     && positions.iter().all(|it| columns.contains(it))
             };
-            unique().filter(|(_, it)| same(&it.columns)).map(|(at, _)| at).collect()
+            unique().filter(|(_, it)| same(&it.columns)).map(|(position, _)| position).collect()
         }
     };
     if !found.is_empty() {
@@ -104,8 +115,8 @@ fn arbiters(
         .map(|(_, index)| format!("({})", table.format_column_names(&index.columns)))
         .collect();
     let error =
-        SqlError::at(on_conflict.span, format!("nothing in {} is unique in this", table.name));
-    Err(if names.is_empty() { error } else { error.hint(format!("unique: {}", names.join(", "))) })
+        SqlError::at(SqlState::InvalidColumnReference, on_conflict.span, format!("there is no unique constraint on \"{}\" matching the ON CONFLICT specification", table.name));
+    Err(if names.is_empty() { error } else { error.hint(format!("unique keys: {}", names.join(", "))) })
 }
 
 impl WriteExecution {
@@ -114,7 +125,7 @@ impl WriteExecution {
     pub(super) fn match_conflicts(
         &mut self,
         gateway: &Gateway,
-        probes: &[(usize, usize)],
+        probes: &[Probe],
         responses: Vec<ShardResponse>,
     ) -> SqlResult<Option<WriteStep>> {
         let Some(on_conflict) = self.options.on_conflict.clone() else { return Ok(None) };
@@ -122,32 +133,32 @@ impl WriteExecution {
         let mut existing_keys: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         let mut existing_rows: Vec<Vec<(usize, Row)>> = vec![Vec::new(); table.indexes.len()];
-        for ((shard, at), response) in probes.iter().zip(responses) {
+        for (Probe { shard, index }, response) in probes.iter().zip(responses) {
             let rows = match response {
                 ShardResponse::Rows(rows) => rows,
                 ShardResponse::Failed(error) => return Err(error),
                 ShardResponse::Done | ShardResponse::Groups(_) => {
-                    return Err(SqlError::new("a shard did not say what it found"));
+                    return Err(SqlError::new(SqlState::InternalError, "unexpected shard response to an index probe"));
                 }
             };
             for row in rows {
-                if existing_keys[*at].intern(&table.indexes[*at].key(&row)).1 {
-                    existing_rows[*at].push((*shard, row));
+                if existing_keys[*index].intern(&table.indexes[*index].key(&row)).1 {
+                    existing_rows[*index].push((*shard, row));
                 }
             }
         }
         let mut conflicts = Vec::new();
-        for (new, row) in self.change.inserted.iter().enumerate() {
-            let found = on_conflict.arbiters.iter().find_map(|at| {
-                let key = table.indexes[*at].key(row);
+        for (new_position, row) in self.change.inserted.iter().enumerate() {
+            let found = on_conflict.arbiters.iter().find_map(|index| {
+                let key = table.indexes[*index].key(row);
                 let is_non_null = !key.iter().any(Value::is_null);
-                existing_keys[*at]
+                existing_keys[*index]
                     .find(&key)
                     .filter(|_| is_non_null)
-                    .map(|number| &existing_rows[*at][number])
+                    .map(|number| &existing_rows[*index][number])
             });
             if let Some((shard, old)) = found {
-                conflicts.push((new, *shard, Rc::clone(old)));
+                conflicts.push(RowConflict { new_position, shard: *shard, existing: Rc::clone(old) });
             }
         }
         let Some((_, projection)) = &on_conflict.update else {
@@ -155,8 +166,8 @@ impl WriteExecution {
             return Ok(None);
         };
         let width = table.columns.len();
-        let pair = |(new, _, old): &(usize, usize, Row)| -> Row {
-            old.iter().chain(&self.change.inserted[*new][..width]).cloned().collect()
+        let pair = |RowConflict { new_position, existing, .. }: &RowConflict| -> Row {
+            existing.iter().chain(&self.change.inserted[*new_position][..width]).cloned().collect()
         };
         let pairs: Vec<Row> = conflicts.iter().map(pair).collect();
         self.phase = WritePhase::EvalOnConflict(conflicts);
@@ -168,13 +179,13 @@ impl WriteExecution {
     pub(super) fn apply_on_conflict(
         &mut self,
         gateway: &Gateway,
-        conflicts: &[(usize, usize, Row)],
+        conflicts: &[RowConflict],
         evaluated: &[Row],
     ) -> SqlResult<()> {
         let Some(on_conflict) = self.options.on_conflict.take() else { return Ok(()) };
         let table = Rc::clone(&self.table);
         let keys = |row: &Row| -> Vec<(usize, Vec<Value>)> {
-            let keys = on_conflict.arbiters.iter().map(|at| (*at, table.indexes[*at].key(row)));
+            let keys = on_conflict.arbiters.iter().map(|index| (*index, table.indexes[*index].key(row)));
             keys.filter(|(_, key)| !key.iter().any(Value::is_null)).collect()
         };
         // Keys written and row IDs updated by this statement so far.
@@ -182,27 +193,26 @@ impl WriteExecution {
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         let mut changed = KeyInterner::default();
         let mut conflicts = conflicts.iter().zip(0..).peekable();
-        for (new, row) in core::mem::take(&mut self.change.inserted).into_iter().enumerate() {
-            let old = conflicts.next_if(|((at, ..), _)| *at == new);
+        for (new_position, row) in core::mem::take(&mut self.change.inserted).into_iter().enumerate() {
+            let conflict = conflicts.next_if(|(conflict, _)| conflict.new_position == new_position);
             let duplicate =
-                keys(&row).into_iter().find(|(at, key)| written_keys[*at].find(key).is_some());
-            if let Some((at, key)) = duplicate {
+                keys(&row).into_iter().find(|(index, key)| written_keys[*index].find(key).is_some());
+            if duplicate.is_some() {
                 if on_conflict.update.is_none() {
                     continue;
                 }
-                let error = table.unique_violation(&table.indexes[at], &key);
-                let message = format!("a row would be changed twice: {}", error.message);
-                return Err(SqlError::new(message)
-                    .hint("the rows of one INSERT must differ in what ON CONFLICT names"));
+                let message = "ON CONFLICT DO UPDATE command cannot affect row a second time";
+                return Err(SqlError::new(SqlState::CardinalityViolation, message)
+                    .hint("ensure that the inserted rows have distinct conflict keys"));
             }
             let row_id_of = |row: &Row| [Value::Integer(row.last().map_or(0, as_row_id))];
             // The old key of an already updated row no longer conflicts.
-            let old = old.filter(|((_, _, old), _)| changed.find(&row_id_of(old)).is_none());
-            let row = match (old, &on_conflict.update) {
+            let conflict = conflict.filter(|(conflict, _)| changed.find(&row_id_of(&conflict.existing)).is_none());
+            let row = match (conflict, &on_conflict.update) {
                 (None, _) => row,
                 (Some(_), None) => continue,
-                (Some(((_, shard, old), at)), Some((positions, _))) => {
-                    let evaluated: &[Value] = evaluated.get::<usize>(at).map_or(&[], |it| it);
+                (Some((RowConflict { shard, existing: old, .. }, conflict_index)), Some((positions, _))) => {
+                    let evaluated: &[Value] = evaluated.get::<usize>(conflict_index).map_or(&[], |it| it);
                     let filter_result = evaluated.get(positions.len());
                     if filter_result
                         .is_some_and(|it| !matches!(it, Value::Boolean(true) | Value::Integer(1)))
@@ -219,8 +229,8 @@ impl WriteExecution {
                     gateway.coerce_and_validate(&table, next)?
                 }
             };
-            for (at, key) in keys(&row) {
-                written_keys[at].intern(&key);
+            for (index, key) in keys(&row) {
+                written_keys[index].intern(&key);
             }
             self.change.inserted.push(row);
         }

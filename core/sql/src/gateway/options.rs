@@ -4,11 +4,12 @@ use super::Gateway;
 use super::ddl::{command_complete, parse_choice};
 use super::dml::Continuation;
 use super::job::JobState;
+use crate::SqlState;
 use crate::distributed_planner::{JoinStrategy, Rewrites};
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::Ident;
 
-pub const SCATTER_DISABLED_MESSAGE: &str = "this would ask all shards, and scatter is off";
+pub const SCATTER_DISABLED_MESSAGE: &str = "statement would read from all shards, but scatter is off";
 
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct SessionOptions {
@@ -57,11 +58,11 @@ impl Gateway {
             && read.schedule().scatters(self.settings.shards)
     }
 
-    /// Rejects a scatter in strict mode before any request is sent.
+    /// Enforces `SET scatter = off` before any request is sent.
     pub(super) fn check_scatter(&self, state: JobState) -> SqlResult<JobState> {
         if self.options().strict && self.scatters(&state) {
-            let hint = "name the shard key, create a GLOBAL index, or SET scatter = on";
-            return Err(SqlError::new(SCATTER_DISABLED_MESSAGE).hint(hint));
+            let hint = "filter on the shard key, create a GLOBAL index, or SET scatter = on";
+            return Err(SqlError::new(SqlState::ProhibitedSqlStatementAttempted, SCATTER_DISABLED_MESSAGE).hint(hint));
         }
         Ok(state)
     }

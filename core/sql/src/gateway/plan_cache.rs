@@ -66,7 +66,7 @@ impl<'q> PointLookup<'q> {
         is_lookup.then_some(Self { select, table, column, parameter })
     }
 
-    /// Encodes everything but the parameter.
+    /// Encodes everything but the parameter. Each name follows a NUL and a tag for its role.
     fn cache_key(&self) -> String {
         let mut cache_key = String::new();
         let mut append = |tag: char, name: Option<&Ident>| {

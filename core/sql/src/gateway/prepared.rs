@@ -2,6 +2,7 @@
 //! shard and probes an index there.
 
 use super::Cluster;
+use crate::SqlState;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::{ExprKind, SelectItem};
@@ -36,7 +37,7 @@ impl Cluster {
         let mut statements = parse(&text.replace("$1", "0"), self.gateway.settings.dialect)?;
         let (Some((Statement::Query(query), _)), true) = (statements.pop(), statements.is_empty())
         else {
-            return Err(SqlError::new("one query can be prepared"));
+            return Err(SqlError::new(SqlState::FeatureNotSupported, "only a single query can be prepared"));
         };
         let ends_with_parameter =
             text.trim_end().strip_suffix("$1").is_some_and(|it| it.trim_end().ends_with('='));

@@ -5,6 +5,7 @@ use super::Settings;
 use super::explain::StageStats;
 use super::recursion::RecursionState;
 use super::ssi::PredicateLock;
+use crate::SqlState;
 use crate::distributed_planner::{DistributedPlan, Exchange, ExplainNode, Stage, StageKind};
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{Executor, PhysicalPlan, ResourceMeter, StageOutput};
@@ -13,6 +14,7 @@ use crate::value::Row;
 use alloc::rc::Rc;
 use alloc::vec;
 use alloc::vec::Vec;
+use core::ops::Range;
 use smallvec::SmallVec;
 
 #[derive(Clone, Debug)]
@@ -21,7 +23,7 @@ pub(super) struct QueryExecution {
     /// The output of each completed stage.
     results: Vec<Option<Rc<StageOutput>>>,
     /// Half-open range of the stages awaiting responses.
-    pending_stages: (usize, usize),
+    pending_stages: Range<usize>,
     /// Stage and shard of each outstanding request.
     sent: SmallVec<[(usize, usize); 1]>,
     /// Collected only for EXPLAIN ANALYZE.
@@ -44,7 +46,7 @@ impl QueryExecution {
         Self {
             schedule,
             results,
-            pending_stages: (0, 0),
+            pending_stages: 0..0,
             sent: SmallVec::new(),
             stage_stats: None,
             recursions: Vec::new(),
@@ -67,7 +69,7 @@ impl QueryExecution {
         self.sent.iter().map(|(stage, _)| *stage).collect()
     }
 
-    /// Keeps count of what each shard sends, for EXPLAIN ANALYZE.
+    /// Enables per-shard row and byte counts, for EXPLAIN ANALYZE.
     pub(super) fn with_stats(self) -> Self {
         Self { stage_stats: Some(Vec::new()), ..self }
     }
@@ -75,7 +77,7 @@ impl QueryExecution {
     /// Runs until shard requests are needed or the result is complete.
     pub(super) fn advance(&mut self, responses: Vec<ShardResponse>) -> SqlResult<QueryStep> {
         self.collect_responses(responses)?;
-        let mut at = self.pending_stages.1;
+        let mut at = self.pending_stages.end;
         while let Some(stage) = self.schedule.stages.get(at) {
             match &stage.kind {
                 StageKind::Local(step) => {
@@ -97,7 +99,7 @@ impl QueryExecution {
                     };
                     let next = stages[at + 1..].iter().zip(&self.results[at + 1..]);
                     let count = 1 + next.take_while(is_ready).count();
-                    self.pending_stages = (at, at + count);
+                    self.pending_stages = at..at + count;
                     let requests = self.requests();
                     if !requests.is_empty() {
                         return Ok(QueryStep::Send(requests));
@@ -108,7 +110,7 @@ impl QueryExecution {
                 }
             }
         }
-        self.pending_stages = (at, at);
+        self.pending_stages = at..at;
         self.run(&self.schedule.root).map(QueryStep::Rows)
     }
 
@@ -172,7 +174,7 @@ impl QueryExecution {
             }
         }
         let mut responses = responses.into_iter();
-        for at in self.pending_stages.0..self.pending_stages.1 {
+        for at in self.pending_stages.clone() {
             let stage = &self.schedule.stages[at];
             let (mut rows, mut blocks) = (Vec::new(), Vec::new());
             for _ in sent.iter().filter(|it| it.0 == at) {
@@ -184,7 +186,7 @@ impl QueryExecution {
                     Some(ShardResponse::Groups(block)) => blocks.push(block),
                     Some(ShardResponse::Failed(error)) => return Err(error),
                     Some(ShardResponse::Done) | None => {
-                        return Err(SqlError::new("a shard did not send rows"));
+                        return Err(SqlError::new(SqlState::InternalError, "expected rows in the shard response"));
                     }
                 }
             }
@@ -196,7 +198,7 @@ impl QueryExecution {
 
     fn requests(&mut self) -> Vec<(usize, ShardRequest)> {
         let mut requests = Vec::new();
-        for at in self.pending_stages.0..self.pending_stages.1 {
+        for at in self.pending_stages.clone() {
             let stage = &self.schedule.stages[at];
             let StageKind::Remote { step, shards, exchanges } = &stage.kind else { continue };
             let partitions: Vec<_> =

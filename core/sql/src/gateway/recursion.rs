@@ -1,5 +1,6 @@
 //! Accumulated results of a recursive CTE under semi-naive evaluation.
 
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{KeyInterner, ResourceMeter};
 use crate::limits;
@@ -13,8 +14,10 @@ pub(super) struct RecursionState {
     /// Deduplication set; unused for UNION ALL.
     seen: KeyInterner,
     iterations: u64,
-    /// Rows processed and values materialized over all iterations.
-    cost: (u64, u64),
+    /// Total over all iterations.
+    rows_processed: u64,
+    /// Values materialized over all iterations.
+    buffered_values: u64,
 }
 
 impl RecursionState {
@@ -26,12 +29,12 @@ impl RecursionState {
                 seen.intern(row);
             });
         }
-        Self { rows: base.to_vec(), seen, iterations: 0, cost: (0, 0) }
+        Self { rows: base.to_vec(), seen, iterations: 0, rows_processed: 0, buffered_values: 0 }
     }
 
     /// Returns a meter for the next iteration. All iterations share `work_limit`.
     pub(super) fn meter(&self, work_limit: u64) -> ResourceMeter {
-        ResourceMeter::resume(work_limit, self.cost.0, self.cost.1)
+        ResourceMeter::resume(work_limit, self.rows_processed, self.buffered_values)
     }
 
     /// Records an iteration's output and cost, leaving only the new rows in `rows`.
@@ -41,15 +44,16 @@ impl RecursionState {
         union_all: bool,
         meter: &ResourceMeter,
     ) -> SqlResult<()> {
-        self.cost = (meter.rows_processed(), meter.buffered_values());
+        self.rows_processed = meter.rows_processed();
+        self.buffered_values = meter.buffered_values();
         self.iterations += 1;
         if self.iterations > limits::MAX_RECURSIVE_ITERATIONS {
             let message = format!(
-                "stopped: a recursive query takes more than {} rounds",
+                "recursive query exceeded the limit of {} iterations",
                 limits::MAX_RECURSIVE_ITERATIONS
             );
             return Err(
-                SqlError::new(message).hint("a condition must end it, or UNION without ALL")
+                SqlError::new(SqlState::ConfigurationLimitExceeded, message).hint("add a termination condition, or use UNION instead of UNION ALL")
             );
         }
         if !union_all {

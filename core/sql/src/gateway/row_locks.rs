@@ -8,11 +8,12 @@ use super::Gateway;
 use super::dml::{Continuation, as_row_id};
 use super::lock::LockTarget;
 use super::read::QueryExecution;
+use crate::SqlState;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::ast::{LockStrength, LockWaitPolicy};
 use crate::parse::statement::IsolationLevel;
-use crate::shard::RecheckRows;
+use crate::shard::{RecheckRows, TxnId};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
@@ -28,6 +29,14 @@ pub(super) struct RowLockTarget {
     pub(super) strength: LockStrength,
 }
 
+/// The kind of statement that takes the locks.
+#[derive(Clone, Debug)]
+enum LockPurpose {
+    Select,
+    Delete,
+    Update { table: Rc<Table>, assigned_columns: Vec<usize> },
+}
+
 /// Resumable state of locking the rows that a statement has read.
 #[derive(Clone, Debug)]
 pub(super) struct RowLocker {
@@ -35,9 +44,8 @@ pub(super) struct RowLocker {
     recheck_query: Box<QueryExecution>,
     targets: Vec<RowLockTarget>,
     wait_policy: LockWaitPolicy,
-    /// `None` for SELECT, `Some(None)` for DELETE; for UPDATE, the table and the assigned columns.
-    writes: Option<Option<(Rc<Table>, Vec<usize>)>>,
-    /// So many are wanted.
+    purpose: LockPurpose,
+    /// Locking stops after this many rows: LIMIT plus OFFSET.
     limit: Option<u64>,
     /// Lock in row ID order, so that behavior does not depend on row placement.
     sort_by_row_id: bool,
@@ -76,11 +84,11 @@ impl RowLocker {
             row_id_position: at,
             strength,
         };
-        let (targets, wait_policy, writes, limit, sort_by_row_id) = match &continuation {
+        let (targets, wait_policy, purpose, limit, sort_by_row_id) = match &continuation {
             Continuation::Update(table, positions, _) => {
                 let target = target(table, table.columns.len(), LockStrength::NoKeyUpdate);
-                let writes = Some(Some((Rc::clone(table), positions.clone())));
-                (vec![target], LockWaitPolicy::Wait, writes, None, true)
+                let purpose = LockPurpose::Update { table: Rc::clone(table), assigned_columns: positions.clone() };
+                (vec![target], LockWaitPolicy::Wait, purpose, None, true)
             }
             Continuation::Delete(table, options) => {
                 let at = if options.full_rows {
@@ -91,14 +99,14 @@ impl RowLocker {
                 (
                     vec![target(table, at, LockStrength::Update)],
                     LockWaitPolicy::Wait,
-                    Some(None),
+                    LockPurpose::Delete,
                     None,
                     true,
                 )
             }
             Continuation::LockingSelect(lock) => {
                 let limit = lock.limit.map(|limit| limit.saturating_add(lock.offset));
-                (lock.targets.clone(), lock.wait_policy, None, limit, lock.sort_by_row_id)
+                (lock.targets.clone(), lock.wait_policy, LockPurpose::Select, limit, lock.sort_by_row_id)
             }
             _ => return Err(continuation),
         };
@@ -109,7 +117,7 @@ impl RowLocker {
             recheck_query,
             targets,
             wait_policy,
-            writes,
+            purpose,
             limit,
             sort_by_row_id,
             rows,
@@ -161,7 +169,7 @@ impl RowLocker {
     pub(super) fn acquire_locks(
         &mut self,
         gateway: &mut Gateway,
-        txn_id: u64,
+        txn_id: TxnId,
     ) -> SqlResult<LockProgress> {
         'rows: while let Some(row) = self.rows.get(self.next) {
             let count = || self.locked.iter().map(Vec::len).sum::<usize>() as u64;
@@ -172,9 +180,11 @@ impl RowLocker {
             for target in &self.targets {
                 // The row ID is NULL on the unmatched side of an outer join.
                 let Value::Integer(row_id) = row[target.row_id_position] else { continue };
-                let key_update = self.writes.as_ref().and_then(Option::as_ref);
-                let key_update =
-                    key_update.is_some_and(|(table, at)| changes_unique_key(table, at, row));
+                let key_update = match &self.purpose {
+                    LockPurpose::Update { table, assigned_columns } => changes_unique_key(table, assigned_columns, row),
+                    LockPurpose::Select | LockPurpose::Delete => false,
+                };
+                let modifies_row = !matches!(self.purpose, LockPurpose::Select);
                 let strength = if key_update { LockStrength::Update } else { target.strength };
                 let lock_target = LockTarget::Row(Rc::clone(&target.table), row_id);
                 // Above READ COMMITTED, fail without waiting if the row has already changed.
@@ -185,7 +195,7 @@ impl RowLocker {
                 }
                 let locks = &mut gateway.transactions.locks;
                 if let Err(blockers) =
-                    locks.try_acquire(txn_id, lock_target, strength, self.writes.is_some())
+                    locks.try_acquire(txn_id, lock_target, strength, modifies_row)
                 {
                     match self.wait_policy {
                         LockWaitPolicy::Wait => {
@@ -194,7 +204,7 @@ impl RowLocker {
                         }
                         LockWaitPolicy::NoWait => {
                             let table = &target.table;
-                            return Err(SqlError::new(format!(
+                            return Err(SqlError::new(SqlState::LockNotAvailable, format!(
                                 "could not obtain lock on row in relation \"{table}\""
                             )));
                         }
@@ -240,26 +250,26 @@ impl RowLocker {
 impl super::TransactionManager {
     /// Handles a row changed since the snapshot: a serialization failure at any level above READ
     /// COMMITTED.
-    pub(super) fn check_concurrent_update(&self, txn_id: u64, is_deleted: bool) -> SqlResult<()> {
+    pub(super) fn check_concurrent_update(&self, txn_id: TxnId, is_deleted: bool) -> SqlResult<()> {
         if self
             .open
             .get(&txn_id)
-            .is_none_or(|txn_id| txn_id.level() == IsolationLevel::ReadCommitted)
+            .is_none_or(|txn| txn.level() == IsolationLevel::ReadCommitted)
         {
             return Ok(());
         }
         let operation = if is_deleted { "delete" } else { "update" };
-        Err(SqlError::new(format!("could not serialize access due to concurrent {operation}")))
+        Err(SqlError::new(SqlState::SerializationFailure, format!("could not serialize access due to concurrent {operation}")))
     }
 }
 
 impl Gateway {
     /// Records a lock wait, or fails if it would deadlock.
-    pub(super) fn wait(&mut self, txn_id: u64, blockers: Vec<u64>) -> SqlResult<()> {
+    pub(super) fn wait(&mut self, txn_id: TxnId, blockers: Vec<TxnId>) -> SqlResult<()> {
         if self.transactions.locks.wait(txn_id, blockers) {
             Ok(())
         } else {
-            Err(SqlError::new("deadlock detected"))
+            Err(SqlError::new(SqlState::DeadlockDetected, "deadlock detected"))
         }
     }
 }

@@ -25,7 +25,7 @@ pub enum DefaultSharding {
     Key,
     /// By hash of the last column.
     Last,
-    /// By consistent hashing of the same column as `Key`.
+    /// By consistent hashing of the same column as `HashPrimaryKey`.
     Ring,
     /// By ranges of the first column, with bounds that suit small numbers.
     Range,

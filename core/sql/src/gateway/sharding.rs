@@ -3,6 +3,7 @@
 use super::ddl::parse_choice;
 use super::dml::column_position;
 use super::{DefaultSharding, Gateway};
+use crate::SqlState;
 use crate::bind::Binder;
 use crate::catalog::Table;
 use crate::error::{SqlError, SqlResult};
@@ -14,6 +15,8 @@ use crate::value::{Type, Value, cast};
 use alloc::format;
 use alloc::vec;
 use alloc::vec::Vec;
+
+const MAX_SUBPARTITIONS: i64 = 4_096;
 
 impl Gateway {
     /// Binds the SHARD BY clause, or falls back to the configured default.
@@ -28,6 +31,7 @@ impl Gateway {
         let primary = table.indexes.iter().find(|it| it.primary);
         let first = primary.and_then(|it| it.columns.first()).copied().unwrap_or(0);
         let numbers = |numbers: &[i64]| numbers.iter().map(|it| Value::Integer(*it)).collect();
+        // The range bounds and list values are arbitrary; they spread small test data over shards.
         Ok(match self.settings.default_sharding {
             DefaultSharding::Key => Sharding::by_column(first, ShardingRule::Hash),
             DefaultSharding::Last => {
@@ -66,11 +70,12 @@ impl Gateway {
             )
         };
         if is_unnestable(&outer.rule) || is_unnestable(&inner.rule) {
-            return Err(SqlError::at(sub_clause.span, "both levels are by HASH, RANGE or LIST"));
+            return Err(SqlError::at(SqlState::InvalidTableDefinition, sub_clause.span, "both partitioning levels must use HASH, RANGE or LIST"));
         }
         let count = Binder::new(&self.catalog, self.settings.dialect).eval_constant(count_expr)?;
-        let Value::Integer(count @ 1..=4_096) = count else {
-            return Err(SqlError::at(count_expr.span, "a partition has 1 to 4096 sub-partitions"));
+        let Value::Integer(count @ 1..=MAX_SUBPARTITIONS) = count else {
+            let message = format!("subpartition count must be between 1 and {MAX_SUBPARTITIONS}");
+            return Err(SqlError::at(SqlState::InvalidParameterValue, count_expr.span, message));
         };
         let (width, mut columns) = (outer.columns.len(), outer.columns);
         columns.extend(inner.columns);
@@ -80,7 +85,7 @@ impl Gateway {
     }
 
     fn bind_shard_level(&self, table: &Table, by: &ShardBy) -> SqlResult<Sharding> {
-        let reject = |reason: &str| Err(SqlError::at(by.span, reason));
+        let reject = |reason: &str| Err(SqlError::at(SqlState::InvalidTableDefinition, by.span, reason));
         let (mut columns, mut types) = (Vec::new(), Vec::new());
         for name in &by.columns {
             let at = column_position(table, name)?;
@@ -89,7 +94,7 @@ impl Gateway {
         }
         if columns.len() > limits::MAX_SHARD_KEY_COLUMNS {
             return reject(&format!(
-                "a shard key has at most {} columns",
+                "a shard key can have at most {} columns",
                 limits::MAX_SHARD_KEY_COLUMNS
             ));
         }
@@ -102,8 +107,8 @@ impl Gateway {
             (ShardMethod::VendorHash(keyword), [kind]) => {
                 let product = parse_choice(keyword, &VendorHash::ALL)?;
                 let Some(kind) = product.key_type(*kind) else {
-                    let message = format!("{} hashes no {} here", keyword.text, kind.name());
-                    return Err(SqlError::at(by.columns[0].span, message));
+                    let message = format!("hash function \"{}\" does not support type {}", keyword.text, kind.name());
+                    return Err(SqlError::at(SqlState::DatatypeMismatch, by.columns[0].span, message));
                 };
                 ShardingRule::Vendor(product, kind)
             }
@@ -111,7 +116,7 @@ impl Gateway {
                 ShardingRule::List(self.eval_constant_lists(lists, &types)?)
             }
             (ShardMethod::VendorHash(_) | ShardMethod::List(_), _) => {
-                return reject("LIST and USING take one column");
+                return reject("LIST and USING require a single-column shard key");
             }
             (ShardMethod::Range(bounds), _) => {
                 if bounds.iter().any(|it| it.len() > types.len()) {
@@ -119,7 +124,7 @@ impl Gateway {
                 }
                 let bounds = self.eval_constant_lists(bounds, &types)?;
                 if bounds.windows(2).any(|pair| pair[0] >= pair[1]) {
-                    return reject("each bound must be above the one before it");
+                    return reject("range bounds must be strictly increasing");
                 }
                 ShardingRule::Range(bounds)
             }
@@ -134,7 +139,7 @@ impl Gateway {
                     || !key.iter().zip(&types).all(fits)
                 {
                     return reject(&format!(
-                        "this key does not match {} of {}",
+                        "shard key does not match {} of table \"{}\"",
                         other.describe_sharding(),
                         other.name
                     ));

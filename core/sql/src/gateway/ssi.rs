@@ -10,13 +10,14 @@
 //! themselves, which also catches phantoms.
 
 use super::Gateway;
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{Executor, PhysicalExpr, ResourceMeter};
 use crate::limits;
 use crate::optimizer::compile_scalar;
 use crate::plan::{LogicalOp, LogicalPlan, PlanExpr};
-use crate::shard::Snapshot;
+use crate::shard::{Snapshot, CommitSeq, TxnId};
 use crate::value::Row;
 use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
@@ -40,12 +41,12 @@ struct SsiTxn {
     snapshot: Snapshot,
     predicate_locks: Vec<PredicateLock>,
     writes: Vec<WrittenRow>,
-    /// Readers that must serialize before this transaction; `out_conflicts` are writers that must
-    /// follow it.
-    in_conflicts: Vec<u64>,
-    out_conflicts: Vec<u64>,
+    /// Readers that must serialize before this transaction.
+    in_conflicts: Vec<TxnId>,
+    /// Writers that must serialize after this transaction.
+    out_conflicts: Vec<TxnId>,
     /// Commit sequence number, once committed.
-    commit: Option<u64>,
+    commit: Option<CommitSeq>,
     /// Chosen as a victim; fails at its next check.
     doomed: bool,
     /// A prepared transaction cannot be a victim and may commit at any time.
@@ -57,7 +58,7 @@ struct SsiTxn {
 /// The rw-conflict graph of active serializable transactions and the committed ones that overlap
 /// them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SsiTracker(BTreeMap<u64, SsiTxn>);
+pub(super) struct SsiTracker(BTreeMap<TxnId, SsiTxn>);
 
 /// Returns one lock for each table scan in the plan, including subqueries.
 pub(super) fn predicate_locks(plan: &LogicalPlan) -> Vec<PredicateLock> {
@@ -109,12 +110,12 @@ impl PredicateLock {
 
 impl SsiTracker {
     /// Starts tracking a transaction when it takes its snapshot.
-    pub(super) fn register(&mut self, txn_id: u64, snapshot: &Snapshot, read_only: bool) {
+    pub(super) fn register(&mut self, txn_id: TxnId, snapshot: &Snapshot, read_only: bool) {
         let txn = || SsiTxn { snapshot: snapshot.clone(), read_only, ..SsiTxn::default() };
         self.0.entry(txn_id).or_insert_with(txn);
     }
 
-    pub(super) fn active_writers(&self) -> Vec<u64> {
+    pub(super) fn active_writers(&self) -> Vec<TxnId> {
         self.0
             .iter()
             .filter(|(_, it)| it.commit.is_none() && !it.read_only)
@@ -123,14 +124,14 @@ impl SsiTracker {
     }
 
     /// Returns the commit sequence numbers of the transaction's committed out-conflicts.
-    pub(super) fn out_conflict_commits(&self, txn_id: u64) -> Vec<u64> {
+    pub(super) fn out_conflict_commits(&self, txn_id: TxnId) -> Vec<CommitSeq> {
         let out_conflicts = self.0.get(&txn_id).map_or(&[][..], |it| &it.out_conflicts);
         out_conflicts.iter().filter_map(|it| self.0.get(it)?.commit).collect()
     }
 
     /// Runs the last check that can fail this transaction. Later conflicts abort other transactions
     /// instead.
-    pub(super) fn prepare(&mut self, txn_id: u64) -> SqlResult<()> {
+    pub(super) fn prepare(&mut self, txn_id: TxnId) -> SqlResult<()> {
         self.check(txn_id)?;
         if let Some(txn) = self.0.get_mut(&txn_id) {
             txn.prepared = true;
@@ -138,19 +139,19 @@ impl SsiTracker {
         self.check(txn_id)
     }
 
-    pub(super) fn is_tracked(&self, txn_id: u64) -> bool {
+    pub(super) fn is_tracked(&self, txn_id: TxnId) -> bool {
         self.0.contains_key(&txn_id)
     }
 
     /// Returns the other transactions that are invisible to this one's snapshot.
-    fn concurrent(&self, txn_id: u64) -> Vec<u64> {
+    fn concurrent(&self, txn_id: TxnId) -> Vec<TxnId> {
         let Some(txn) = self.0.get(&txn_id) else { return Vec::new() };
         let unseen = |it: &SsiTxn| it.commit.is_none_or(|commit| !txn.snapshot.sees(commit));
         let others = self.0.iter().filter(|(other, it)| **other != txn_id && unseen(it));
         others.map(|(other, _)| *other).collect()
     }
 
-    fn add_rw_conflict(&mut self, reader: u64, writer: u64) {
+    fn add_rw_conflict(&mut self, reader: TxnId, writer: TxnId) {
         for (one, other, is_reader) in [(reader, writer, true), (writer, reader, false)] {
             if let Some(txn) = self.0.get_mut(&one) {
                 let list = if is_reader { &mut txn.out_conflicts } else { &mut txn.in_conflicts };
@@ -163,7 +164,7 @@ impl SsiTracker {
 
     pub(super) fn record_reads(
         &mut self,
-        txn_id: u64,
+        txn_id: TxnId,
         predicate_locks: Vec<PredicateLock>,
     ) -> SqlResult<()> {
         for other in self.concurrent(txn_id) {
@@ -178,7 +179,7 @@ impl SsiTracker {
         self.check(txn_id)
     }
 
-    fn record_writes(&mut self, txn_id: u64, writes: Vec<WrittenRow>) -> SqlResult<()> {
+    fn record_writes(&mut self, txn_id: TxnId, writes: Vec<WrittenRow>) -> SqlResult<()> {
         for other in self.concurrent(txn_id) {
             let predicate_locks = self.0.get(&other).map_or(&[][..], |it| &it.predicate_locks);
             if predicate_locks.iter().any(|lock| writes.iter().any(|row| lock.covers(row))) {
@@ -191,29 +192,34 @@ impl SsiTracker {
         self.check(txn_id)
     }
 
-    /// Dooms a victim in every dangerous structure, and fails if this transaction is doomed.
-    pub(super) fn check(&mut self, txn_id: u64) -> SqlResult<()> {
+    /// Dooms a victim in every dangerous structure.
+    fn doom_victims(&mut self) {
         while let Some(victim) = self.find_victim() {
             if let Some(txn) = self.0.get_mut(&victim) {
                 txn.doomed = true;
             }
         }
+    }
+
+    /// Dooms victims, and fails if this transaction is one of them.
+    pub(super) fn check(&mut self, txn_id: TxnId) -> SqlResult<()> {
+        self.doom_victims();
         match self.0.get(&txn_id) {
             Some(txn) if txn.doomed => {
-                Err(SqlError::new(SERIALIZATION_FAILURE).hint("try it again"))
+                Err(SqlError::new(SqlState::SerializationFailure, SERIALIZATION_FAILURE).hint("the transaction might succeed if retried"))
             }
             _ => Ok(()),
         }
     }
 
     /// Finds a dangerous structure and returns the transaction to abort, preferring the pivot.
-    fn find_victim(&self) -> Option<u64> {
+    fn find_victim(&self) -> Option<TxnId> {
         let is_abortable = |it: &SsiTxn| it.commit.is_none() && !it.doomed && !it.prepared;
         for (txn_id, pivot) in self.0.iter().filter(|(_, it)| !it.doomed) {
             for out_id in &pivot.out_conflicts {
                 let Some(out_txn) = self.0.get(out_id).filter(|it| !it.doomed) else { continue };
                 // An active transaction may still commit first.
-                let commit = out_txn.commit.unwrap_or(u64::MAX);
+                let commit = out_txn.commit.unwrap_or(CommitSeq::MAX);
                 if pivot.commit.is_some_and(|it| it < commit) {
                     continue;
                 }
@@ -245,15 +251,15 @@ impl SsiTracker {
         None
     }
 
-    pub(super) fn commit(&mut self, txn_id: u64, commit: u64) {
+    pub(super) fn commit(&mut self, txn_id: TxnId, commit: CommitSeq) {
         if let Some(txn) = self.0.get_mut(&txn_id) {
             txn.commit = Some(commit);
-            let _ = self.check(0);
+            self.doom_victims();
         }
         self.collect_garbage();
     }
 
-    pub(super) fn abort(&mut self, txn_id: u64) {
+    pub(super) fn abort(&mut self, txn_id: TxnId) {
         if self.0.get(&txn_id).is_some_and(|it| it.commit.is_none()) {
             self.0.remove(&txn_id);
             for txn in self.0.values_mut() {
@@ -278,7 +284,7 @@ impl SsiTracker {
         // Keep the out-conflicts of retained transactions: they can still complete a dangerous
         // structure.
         let concurrent = self.0.values().filter(|it| unseen(it));
-        let out_conflicts: Vec<u64> =
+        let out_conflicts: Vec<TxnId> =
             concurrent.flat_map(|it| it.out_conflicts.iter().copied()).collect();
         self.0.retain(|txn_id, it| unseen(it) || out_conflicts.contains(txn_id));
     }
@@ -289,7 +295,7 @@ impl Gateway {
         self.current_txn.is_some_and(|txn| self.transactions.ssi.is_tracked(txn))
     }
 
-    /// Records the before and after images of a write. `unknown` means that some images are
+    /// Records the before and after images of a write. `has_unknown_rows` means that some images are
     /// unavailable.
     pub(super) fn track_ssi_writes(
         &mut self,

@@ -7,9 +7,10 @@
 use super::global_index::AsyncIndexDeltas;
 use super::lock::LockTable;
 use super::ssi::SsiTracker;
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::statement::{IsolationLevel, TransactionModes};
-use crate::shard::{GcWatermark, RecheckRows, ShardRequest, Snapshot, TxnContext};
+use crate::shard::{GcWatermark, RecheckRows, ShardRequest, Snapshot, TxnContext, CommitSeq, TxnId};
 use alloc::boxed::Box;
 use alloc::collections::BTreeMap;
 use alloc::format;
@@ -31,10 +32,8 @@ pub(super) struct Transaction {
     /// IDs of the writes on each shard that have not been rolled back.
     pub(super) write_ids: Vec<Vec<u32>>,
     next_write_id: u32,
-    /// Write ID, table, row ID, and whether the row was deleted.
-    written_rows: Vec<(u32, Rc<str>, i64, bool)>,
-    /// Applied at commit: write ID, table, row count change per shard, and ASYNC index changes.
-    deferred_effects: Vec<(u32, String, Vec<i64>, AsyncIndexDeltas)>,
+    written_rows: Vec<WrittenRow>,
+    deferred_effects: Vec<DeferredEffects>,
     pub(super) savepoints: Vec<Savepoint>,
     /// A statement failed; further statements are rejected until a rollback.
     pub(super) failed: bool,
@@ -43,7 +42,33 @@ pub(super) struct Transaction {
     /// COMMIT PREPARED or ROLLBACK PREPARED is in progress.
     pub(super) is_finishing: bool,
     /// DEFERRABLE: the transactions that may yet make its snapshot unsafe.
-    awaited_writers: Vec<u64>,
+    awaited_writers: Vec<TxnId>,
+}
+
+/// An entry of a transaction's write set.
+#[derive(Clone, Debug)]
+struct WrittenRow {
+    write_id: u32,
+    table: Rc<str>,
+    row_id: i64,
+    deleted: bool,
+}
+
+/// The changes that a write makes to gateway state once its transaction commits.
+#[derive(Clone, Debug)]
+pub(super) struct DeferredEffects {
+    write_id: u32,
+    pub(super) table: String,
+    /// Indexed by shard.
+    pub(super) row_count_deltas: Vec<i64>,
+    pub(super) index_deltas: AsyncIndexDeltas,
+}
+
+/// A commit that is decided, but not yet acknowledged by all participants.
+#[derive(Clone, Debug)]
+struct PendingCommit {
+    txn_id: TxnId,
+    commit_seq: CommitSeq,
 }
 
 #[derive(Clone, Debug)]
@@ -57,19 +82,18 @@ pub(super) struct Savepoint {
 
 #[derive(Clone, Debug, Default)]
 pub struct TransactionManager {
-    last_txn_id: u64,
+    last_txn_id: TxnId,
     /// Latest commit sequence number.
-    last_commit: u64,
-    /// Decided but unacknowledged commits: transaction ID, commit sequence number and participants.
-    pub(super) committing: Vec<(u64, u64, Vec<usize>)>,
-    pub(super) open: BTreeMap<u64, Transaction>,
+    last_commit: CommitSeq,
+    committing: Vec<PendingCommit>,
+    pub(super) open: BTreeMap<TxnId, Transaction>,
     /// The open transaction of each session.
-    pub(super) sessions: BTreeMap<u32, u64>,
+    pub(super) sessions: BTreeMap<u32, TxnId>,
     pub(super) locks: LockTable,
     pub(super) ssi: SsiTracker,
     /// Rows written since the oldest snapshot, with the commit sequence number and whether they
     /// were deleted.
-    recent_writes: BTreeMap<(Rc<str>, i64), (u64, bool)>,
+    recent_writes: BTreeMap<(Rc<str>, i64), (CommitSeq, bool)>,
 }
 
 impl Transaction {
@@ -84,8 +108,8 @@ impl Transaction {
 
     fn discard_writes_from(&mut self, from: u32) {
         self.write_ids.iter_mut().for_each(|write_ids| write_ids.retain(|it| *it < from));
-        self.written_rows.retain(|it| it.0 < from);
-        self.deferred_effects.retain(|it| it.0 < from);
+        self.written_rows.retain(|it| it.write_id < from);
+        self.deferred_effects.retain(|it| it.write_id < from);
     }
 
     /// Records the next write's row IDs, each with whether it is a deletion.
@@ -97,7 +121,7 @@ impl Transaction {
         let name: Rc<str> = table.into();
         let next_write_id = self.next_write_id;
         self.written_rows.extend(
-            rows.map(|(row_id, deleted)| (next_write_id, Rc::clone(&name), row_id, deleted)),
+            rows.map(|(row_id, deleted)| WrittenRow { write_id: next_write_id, table: Rc::clone(&name), row_id, deleted }),
         );
     }
 
@@ -105,15 +129,11 @@ impl Transaction {
     pub(super) fn defer_effects(
         &mut self,
         table: String,
-        size_deltas: Vec<i64>,
-        queued: AsyncIndexDeltas,
+        row_count_deltas: Vec<i64>,
+        index_deltas: AsyncIndexDeltas,
     ) {
-        self.deferred_effects.push((
-            self.next_write_id.saturating_sub(1),
-            table,
-            size_deltas,
-            queued,
-        ));
+        let write_id = self.next_write_id.saturating_sub(1);
+        self.deferred_effects.push(DeferredEffects { write_id, table, row_count_deltas, index_deltas });
     }
 }
 
@@ -142,8 +162,8 @@ impl TransactionManager {
         self.sessions.get(&session).is_some_and(|txn_id| self.ssi.is_tracked(*txn_id))
     }
 
-    pub(super) fn begin(&mut self, modes: TransactionModes, shards: usize) -> u64 {
-        self.last_txn_id += 1;
+    pub(super) fn begin(&mut self, modes: TransactionModes, shards: usize) -> TxnId {
+        self.last_txn_id = self.last_txn_id.next();
         let write_ids = vec![Vec::new(); shards];
         self.open
             .insert(self.last_txn_id, Transaction { modes, write_ids, ..Transaction::default() });
@@ -151,12 +171,12 @@ impl TransactionManager {
     }
 
     fn current_snapshot(&self) -> Snapshot {
-        let in_progress = self.committing.iter().map(|(_, commit, _)| *commit).collect();
+        let in_progress = self.committing.iter().map(|pending| pending.commit_seq).collect();
         Snapshot { last_commit: self.last_commit, in_progress }
     }
 
     /// Takes a snapshot if the isolation level calls for a new one.
-    pub(super) fn begin_statement(&mut self, txn_id: u64) {
+    pub(super) fn begin_statement(&mut self, txn_id: TxnId) {
         self.locks.begin_statement();
         let current_snapshot = self.current_snapshot();
         if let Some(txn) = self.open.get_mut(&txn_id)
@@ -181,7 +201,7 @@ impl TransactionManager {
 
     /// Whether a DEFERRABLE transaction still waits for a safe snapshot (Ports and Grittner, 2012),
     /// on which it can neither suffer nor cause a serialization failure.
-    pub(super) fn awaits_safe_snapshot(&mut self, txn_id: u64) -> bool {
+    pub(super) fn awaits_safe_snapshot(&mut self, txn_id: TxnId) -> bool {
         let Some(txn) = self.open.get_mut(&txn_id).filter(|it| !it.awaited_writers.is_empty())
         else {
             return false;
@@ -193,10 +213,10 @@ impl TransactionManager {
         !txn.awaited_writers.is_empty()
     }
 
-    /// Switches to the latest snapshot until the next statement, since foreign keys also bind
+    /// Switches to the latest snapshot until the next statement, since foreign keys also cover
     /// invisible child rows. Above READ COMMITTED, a parent row must be visible in the
     /// transaction's own snapshot.
-    pub(super) fn use_foreign_key_snapshot(&mut self, txn_id: u64, checks_parent: bool) {
+    pub(super) fn use_foreign_key_snapshot(&mut self, txn_id: TxnId, checks_parent: bool) {
         let current_snapshot = self.current_snapshot();
         if let Some(txn) = self.open.get_mut(&txn_id) {
             if checks_parent && txn.level() != IsolationLevel::ReadCommitted {
@@ -209,29 +229,25 @@ impl TransactionManager {
     }
 
     fn gc_watermark(&self) -> GcWatermark {
-        let open = self.open.keys().chain(self.committing.iter().map(|(txn_id, ..)| txn_id));
-        let transaction = open.copied().min().unwrap_or(self.last_txn_id + 1);
+        let open = self.open.keys().chain(self.committing.iter().map(|pending| &pending.txn_id));
+        let transaction = open.copied().min().unwrap_or(self.last_txn_id.next());
         let current_snapshot = self.current_snapshot();
         let snapshots = self
             .open
             .values()
             .flat_map(|it| it.snapshot.iter().chain(&it.saved_snapshot))
             .chain([&current_snapshot]);
-        let snapshots = snapshots.map(|it| {
-            it.in_progress
-                .iter()
-                .map(|it| it - 1)
-                .min()
-                .unwrap_or(it.last_commit)
-                .min(it.last_commit)
+        // For each snapshot, the sequence number up to which it sees every commit.
+        let horizons = snapshots.map(|snapshot| {
+            snapshot.in_progress.iter().map(|seq| seq.previous()).fold(snapshot.last_commit, Ord::min)
         });
-        GcWatermark { transaction, commit: snapshots.min().unwrap_or(0) }
+        GcWatermark { transaction, commit: horizons.min().unwrap_or_default() }
     }
 
     /// Wraps reads and writes in a `TxnContext`, and assigns a write ID if the round writes.
     pub(super) fn attach_context(
         &mut self,
-        txn_id: u64,
+        txn_id: TxnId,
         recheck_rows: &RecheckRows,
         requests: Vec<(usize, ShardRequest)>,
     ) -> Vec<(usize, ShardRequest)> {
@@ -268,7 +284,7 @@ impl TransactionManager {
     /// Returns `Some(deleted)` if a commit invisible to the transaction wrote the row.
     pub(super) fn changed_since_snapshot(
         &self,
-        txn_id: u64,
+        txn_id: TxnId,
         table: &Rc<str>,
         row: i64,
     ) -> Option<bool> {
@@ -283,14 +299,14 @@ impl TransactionManager {
     }
 
     /// Returns the transaction that is committing a write to the row.
-    pub(super) fn committing_writer(&self, table: &Rc<str>, row: i64) -> Option<u64> {
+    pub(super) fn committing_writer(&self, table: &Rc<str>, row: i64) -> Option<TxnId> {
         let wrote_row =
-            |txn: &Transaction| txn.written_rows.iter().any(|it| it.2 == row && it.1 == *table);
-        let mut committing = self.committing.iter().map(|(txn_id, ..)| *txn_id);
+            |txn: &Transaction| txn.written_rows.iter().any(|it| it.row_id == row && it.table == *table);
+        let mut committing = self.committing.iter().map(|pending| pending.txn_id);
         committing.find(|txn_id| self.open.get(txn_id).is_some_and(wrote_row))
     }
 
-    pub(super) fn create_savepoint(&mut self, txn_id: u64, name: &str) {
+    pub(super) fn create_savepoint(&mut self, txn_id: TxnId, name: &str) {
         let lock_sequence = self.locks.next_sequence();
         if let Some(txn) = self.open.get_mut(&txn_id) {
             txn.savepoints.push(Savepoint {
@@ -304,14 +320,14 @@ impl TransactionManager {
     /// ROLLBACK TO SAVEPOINT if `roll_back`, otherwise RELEASE SAVEPOINT.
     pub(super) fn unwind_savepoint(
         &mut self,
-        txn_id: u64,
+        txn_id: TxnId,
         name: &str,
         roll_back: bool,
     ) -> SqlResult<()> {
         let Some(txn) = self.open.get_mut(&txn_id) else { return Ok(()) };
         let Some(at) = txn.savepoints.iter().rposition(|savepoint| savepoint.name == name) else {
             self.fail(txn_id);
-            return Err(SqlError::new(format!("savepoint \"{name}\" does not exist")));
+            return Err(SqlError::new(SqlState::InvalidSavepointSpecification, format!("savepoint \"{name}\" does not exist")));
         };
         if !roll_back {
             txn.savepoints.truncate(at);
@@ -326,7 +342,7 @@ impl TransactionManager {
     }
 
     /// Marks the transaction failed, and discards its writes and locks since the last savepoint.
-    pub(super) fn fail(&mut self, txn_id: u64) {
+    pub(super) fn fail(&mut self, txn_id: TxnId) {
         let Some(txn) = self.open.get_mut(&txn_id) else { return };
         txn.failed = true;
         let (write_id, lock_sequence) =
@@ -340,14 +356,14 @@ impl TransactionManager {
     }
 
     /// Removes a transaction and releases its locks. Shards discard its intents lazily.
-    pub(super) fn abort(&mut self, txn_id: u64) {
+    pub(super) fn abort(&mut self, txn_id: TxnId) {
         self.open.remove(&txn_id);
         self.sessions.retain(|_, txn| *txn != txn_id);
         self.locks.release(txn_id, 0);
         self.ssi.abort(txn_id);
     }
 
-    pub(super) fn commit_read_only(&mut self, txn_id: u64) {
+    pub(super) fn commit_read_only(&mut self, txn_id: TxnId) {
         self.ssi.commit(txn_id, self.last_commit);
         self.abort(txn_id);
     }
@@ -356,12 +372,12 @@ impl TransactionManager {
     /// participants must have prepared.
     pub(super) fn decide_commit(
         &mut self,
-        txn_id: u64,
+        txn_id: TxnId,
         shards: &[usize],
     ) -> Vec<(usize, ShardRequest)> {
-        self.last_commit += 1;
+        self.last_commit = self.last_commit.next();
         let commit = self.last_commit;
-        self.committing.push((txn_id, commit, shards.to_vec()));
+        self.committing.push(PendingCommit { txn_id, commit_seq: commit });
         let gc_watermark = self.gc_watermark();
         let request = |shard: &usize| (*shard, ShardRequest::Commit(txn_id, commit, gc_watermark));
         shards.iter().map(request).collect()
@@ -371,10 +387,10 @@ impl TransactionManager {
     /// effects.
     pub(super) fn finish_commit(
         &mut self,
-        txn_id: u64,
-    ) -> Vec<(u32, String, Vec<i64>, AsyncIndexDeltas)> {
-        let at = self.committing.iter().position(|it| it.0 == txn_id);
-        let commit = at.map(|at| self.committing.remove(at).1);
+        txn_id: TxnId,
+    ) -> Vec<DeferredEffects> {
+        let at = self.committing.iter().position(|it| it.txn_id == txn_id);
+        let commit = at.map(|at| self.committing.remove(at).commit_seq);
         if let Some(commit) = commit {
             let (out_commits, current_snapshot) =
                 (self.ssi.out_conflict_commits(txn_id), self.current_snapshot());
@@ -384,7 +400,7 @@ impl TransactionManager {
                 if other
                     .snapshot
                     .as_ref()
-                    .is_some_and(|it| out_commits.iter().any(|at| it.sees(*at)))
+                    .is_some_and(|snapshot| out_commits.iter().any(|seq| snapshot.sees(*seq)))
                 {
                     (other.snapshot, other.awaited_writers) =
                         (Some(current_snapshot.clone()), self.ssi.active_writers());
@@ -396,15 +412,15 @@ impl TransactionManager {
         let horizon = self.gc_watermark().commit;
         self.recent_writes.retain(|_, (commit, _)| *commit > horizon);
         if let Some(commit) = commit.filter(|commit| *commit > horizon) {
-            for (_, table, row, deleted) in txn.written_rows {
-                self.recent_writes.insert((table, row), (commit, deleted));
+            for WrittenRow { table, row_id, deleted, .. } in txn.written_rows {
+                self.recent_writes.insert((table, row_id), (commit, deleted));
             }
         }
         txn.deferred_effects
     }
 
     #[must_use]
-    pub fn blocking_sessions(&self, transaction: Option<u64>) -> Vec<u32> {
+    pub fn blocking_sessions(&self, transaction: Option<TxnId>) -> Vec<u32> {
         let Some(txn_id) = transaction else { return Vec::new() };
         let blockers = self.locks.waits_for(txn_id);
         let others = self.sessions.iter().filter(|(_, other)| blockers.contains(other));
@@ -413,10 +429,10 @@ impl TransactionManager {
 
     /// Aborts all transactions except named prepared and decided ones. Later IDs exceed
     /// `min_txn_id`.
-    pub fn crash(&mut self, min_txn_id: u64) {
-        let decided = |txn_id: &u64| self.committing.iter().any(|it| it.0 == *txn_id);
+    pub fn crash(&mut self, min_txn_id: TxnId) {
+        let decided = |txn_id: &TxnId| self.committing.iter().any(|it| it.txn_id == *txn_id);
         let aborted = self.open.iter().filter(|(txn_id, it)| it.name.is_none() && !decided(txn_id));
-        let aborted: Vec<u64> = aborted.map(|(txn_id, _)| *txn_id).collect();
+        let aborted: Vec<TxnId> = aborted.map(|(txn_id, _)| *txn_id).collect();
         aborted.into_iter().for_each(|txn_id| self.abort(txn_id));
         self.last_txn_id = self.last_txn_id.max(min_txn_id);
     }

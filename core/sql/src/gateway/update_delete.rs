@@ -4,6 +4,7 @@ use super::dml::{Continuation, column_position, filtered};
 use super::job::JobState;
 use super::write::WriteOptions;
 use super::{Gateway, default};
+use crate::SqlState;
 use crate::bind::Binder;
 use crate::error::{SqlError, SqlResult};
 use crate::parse::statement::{ConflictResolution, Delete, ExplainOptions, Update};
@@ -37,8 +38,8 @@ impl Gateway {
         if let (Some(from), true) =
             (update.from.first(), update.conflict != ConflictResolution::Fail)
         {
-            let message = "UPDATE OR … takes no FROM yet";
-            return Err(SqlError::at(from.first.span, message));
+            let message = "UPDATE OR IGNORE and UPDATE OR REPLACE do not support FROM";
+            return Err(SqlError::at(SqlState::FeatureNotSupported, from.first.span, message));
         }
         let mut binder = Binder::new(&self.catalog, self.settings.dialect);
         let (mut plan, scope) =
@@ -58,8 +59,8 @@ impl Gateway {
         for (name, expr) in &update.assignments {
             let at = column_position(&table, name)?;
             if positions.contains(&at) {
-                let message = format!("{} is set twice", name.text);
-                return Err(SqlError::at(name.span, message));
+                let message = format!("multiple assignments to same column \"{}\"", name.text);
+                return Err(SqlError::at(SqlState::SyntaxError, name.span, message));
             }
             positions.push(at);
             exprs.push(binder.bind_scalar(&default::expand_expr(expr, &table, at), &scope)?);

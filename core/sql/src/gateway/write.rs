@@ -2,16 +2,18 @@
 //! probed before anything is written, so that a violation leaves all shards unchanged.
 
 use super::foreign_keys::ForeignKeyAction;
-use super::global_index::{AsyncIndexDeltas, RequestRound, index_delta, write_round};
-use super::on_conflict::BoundOnConflict;
+use super::global_index::{AsyncIndexDeltas, RequestRound, ShardWrite, index_delta, write_round};
+use super::key_locks::KeyPosition;
+use super::on_conflict::{BoundOnConflict, RowConflict};
 use super::read::QueryExecution;
 use super::{Gateway, Reply};
+use crate::SqlState;
 use crate::bind::RowProjection;
 use crate::catalog::{Index, Table};
 use crate::error::{SqlError, SqlResult};
 use crate::executor::KeyInterner;
 use crate::parse::statement::{ConflictResolution, IndexScope};
-use crate::shard::{ShardRequest, ShardResponse, ShardingRule};
+use crate::shard::{ShardRequest, ShardResponse, ShardingRule, TxnId};
 use crate::value::{Row, Value};
 use alloc::boxed::Box;
 use alloc::format;
@@ -70,24 +72,29 @@ pub(super) struct WriteExecution {
     pub(super) foreign_key_actions: Vec<ForeignKeyAction>,
     /// Zero until the write starts locking keys.
     pub(super) first_lock_sequence: u64,
-    /// Keys locked by others: position of the new row, position of the index, and blocking
-    /// transactions.
-    pub(super) contended_keys: Vec<(usize, usize, Vec<u64>)>,
+    /// Keys locked by other transactions, each with those transactions.
+    pub(super) contended_keys: Vec<(KeyPosition, Vec<TxnId>)>,
+}
+
+/// An outstanding lookup of the new rows' keys in one index on one shard.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Probe {
+    pub(super) shard: usize,
+    /// Position among the table's indexes.
+    pub(super) index: usize,
 }
 
 #[derive(Clone, Debug)]
 pub(super) enum WritePhase {
     Begin,
-    /// Awaiting ON CONFLICT probes, given as shard and index position.
-    ProbeArbiters(Vec<(usize, usize)>),
-    /// Evaluating DO UPDATE. Each conflict has the new row's position, a shard and the existing
-    /// row.
-    EvalOnConflict(Vec<(usize, usize, Row)>),
+    /// Awaiting ON CONFLICT probes.
+    ProbeArbiters(Vec<Probe>),
+    /// Evaluating DO UPDATE.
+    EvalOnConflict(Vec<RowConflict>),
     EvalReturning,
-    /// Awaiting uniqueness probes, given as shard and index position.
-    ProbeUnique(Vec<(usize, usize)>),
-    /// Awaiting writes. Holds row count changes per shard, remaining global index rounds, and ASYNC
-    /// index changes.
+    /// Awaiting uniqueness probes.
+    ProbeUnique(Vec<Probe>),
+    /// Awaiting the shards' acknowledgements of the writes.
     Apply(Vec<i64>, Vec<RequestRound>, AsyncIndexDeltas),
 }
 
@@ -179,7 +186,7 @@ impl WriteExecution {
                 }
             }
             WritePhase::EvalOnConflict(_) => {
-                Err(SqlError::new("rows that meet were not worked out"))
+                Err(SqlError::new(SqlState::InternalError, "write resumed before ON CONFLICT DO UPDATE was evaluated"))
             }
             WritePhase::EvalReturning => Ok(WriteStep::Send(self.write_requests(gateway))),
             WritePhase::Apply(size_delta, mut rounds, queued) => {
@@ -281,12 +288,11 @@ impl WriteExecution {
 
     /// Builds lookups of the new rows' keys in `indexes`. Also returns each request's shard and
     /// index.
-    #[expect(clippy::type_complexity, reason = "both go into one place only")]
     fn probe_requests(
         &self,
         gateway: &Gateway,
         indexes: &[usize],
-    ) -> (Vec<(usize, ShardRequest)>, Vec<(usize, usize)>) {
+    ) -> (Vec<(usize, ShardRequest)>, Vec<Probe>) {
         let (mut requests, mut probes) = (Vec::new(), Vec::new());
         for at in indexes.iter().copied() {
             let index = &self.table.indexes[at];
@@ -312,7 +318,7 @@ impl WriteExecution {
             for (shard, keys) in
                 keys_by_shard.into_iter().enumerate().filter(|(_, it)| !it.is_empty())
             {
-                probes.push((shard, at));
+                probes.push(Probe { shard, index: at });
                 let (table, at) = entries.map_or((&self.table, at), |it| (it, 0));
                 requests.push((shard, ShardRequest::Probe(table.name.clone(), at, keys)));
             }
@@ -324,35 +330,35 @@ impl WriteExecution {
     /// ones.
     fn resolve_conflicts(
         &mut self,
-        probes: &[(usize, usize)],
+        probes: &[Probe],
         responses: Vec<ShardResponse>,
     ) -> SqlResult<()> {
         let table = Rc::clone(&self.table);
         let last = table.columns.len();
-        // For each index, the keys that stay taken.
+        // For each index, the keys of existing rows that this statement does not delete.
         let mut taken: Vec<KeyInterner> =
             table.indexes.iter().map(|_| KeyInterner::default()).collect();
         let mut deleted_ids = KeyInterner::default();
-        for (_, number) in &self.change.deleted {
-            deleted_ids.intern(&[Value::Integer(*number)]);
+        for (_, row_id) in &self.change.deleted {
+            deleted_ids.intern(&[Value::Integer(*row_id)]);
         }
-        for ((shard, at), response) in probes.iter().zip(responses) {
+        for (Probe { shard, index: at }, response) in probes.iter().zip(responses) {
             let rows = match response {
                 ShardResponse::Rows(rows) => rows,
                 ShardResponse::Failed(error) => return Err(error),
                 ShardResponse::Done | ShardResponse::Groups(_) => {
-                    return Err(SqlError::new("a shard did not say what it found"));
+                    return Err(SqlError::new(SqlState::InternalError, "unexpected shard response to an index probe"));
                 }
             };
             for row in rows {
-                let number = &row[last..=last];
-                if deleted_ids.find(number).is_some() {
+                let row_id = &row[last..=last];
+                if deleted_ids.find(row_id).is_some() {
                     continue;
                 }
                 if self.options.conflict == ConflictResolution::Replace {
-                    deleted_ids.intern(number);
-                    if let Value::Integer(number) = row[last] {
-                        self.change.deleted.push((*shard, number));
+                    deleted_ids.intern(row_id);
+                    if let Value::Integer(row_id) = row[last] {
+                        self.change.deleted.push((*shard, row_id));
                         self.change.replaced.push(row);
                     }
                 } else {
@@ -361,7 +367,7 @@ impl WriteExecution {
             }
         }
         let mut inserted: Vec<Option<Row>> = Vec::with_capacity(self.change.inserted.len());
-        // For each index, which of the new rows has a key.
+        // For each index, the new rows' keys and the position in `inserted` of each key's row.
         let mut new_keys: Vec<(KeyInterner, Vec<usize>)> =
             table.indexes.iter().map(|_| Default::default()).collect();
         'rows: for row in core::mem::take(&mut self.change.inserted) {
@@ -371,7 +377,7 @@ impl WriteExecution {
                 .filter(|(_, key)| !key.iter().any(Value::is_null))
                 .collect();
             for (at, key) in &keys {
-                let earlier = new_keys[*at].0.find(key).map(|number| new_keys[*at].1[number]);
+                let earlier = new_keys[*at].0.find(key).map(|key_id| new_keys[*at].1[key_id]);
                 let earlier = earlier.filter(|it| inserted[*it].is_some());
                 if taken[*at].find(key).is_none() && earlier.is_none() {
                     continue;
@@ -390,11 +396,11 @@ impl WriteExecution {
             }
             for (at, key) in &keys {
                 let (seen, positions) = &mut new_keys[*at];
-                let (number, is_new) = seen.intern(key);
+                let (key_id, is_new) = seen.intern(key);
                 if is_new {
                     positions.push(inserted.len());
                 } else {
-                    positions[number] = inserted.len();
+                    positions[key_id] = inserted.len();
                 }
             }
             inserted.push(Some(row));
@@ -414,12 +420,12 @@ impl WriteExecution {
                 gateway.foreign_key_actions(&self.table, &self.change, self.command);
         }
         if let Some(txn) = gateway.current_transaction_mut() {
-            let deleted = self.change.deleted.iter().map(|(_, number)| (*number, true));
+            let deleted = self.change.deleted.iter().map(|(_, row_id)| (*row_id, true));
             let inserted = self.change.inserted.iter().filter_map(|row| row.last());
             let inserted = inserted.map(|it| (super::dml::as_row_id(it), false));
             txn.record_written_rows(&self.table.name, deleted.chain(inserted));
         }
-        let mut per_shard: Vec<(Vec<i64>, Vec<Row>)> = vec![Default::default(); shards];
+        let mut per_shard = vec![ShardWrite::default(); shards];
         let change = core::mem::take(&mut self.change);
         gateway.statistics.entry(self.table.name.clone()).or_default().observe(&change.inserted);
         let (mut rounds, mut queued) = (Vec::new(), Vec::new());
@@ -435,18 +441,18 @@ impl WriteExecution {
         rounds.retain(|it| !it.is_empty());
         if self.is_reference() {
             let deleted: Vec<i64> = change.deleted.iter().map(|it| it.1).collect();
-            per_shard = vec![(deleted, change.inserted); shards];
+            per_shard = vec![ShardWrite { deleted, inserted: change.inserted }; shards];
         } else {
-            for (shard, number) in change.deleted {
-                per_shard[shard].0.push(number);
+            for (shard, row_id) in change.deleted {
+                per_shard[shard].deleted.push(row_id);
             }
             for row in change.inserted {
-                per_shard[self.shard(gateway, &row)].1.push(row);
+                per_shard[self.shard(gateway, &row)].inserted.push(row);
             }
         }
         let size_delta = per_shard
             .iter()
-            .map(|(deleted, inserted)| inserted.len() as i64 - deleted.len() as i64)
+            .map(|ShardWrite { deleted, inserted }| inserted.len() as i64 - deleted.len() as i64)
             .collect();
         self.phase = WritePhase::Apply(size_delta, rounds, queued);
         write_round(&self.table, per_shard)

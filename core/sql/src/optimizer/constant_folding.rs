@@ -1,5 +1,6 @@
 //! Constant folding.
 
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::executor::{ColumnSlot, PhysicalExpr, SubPlan, evaluate_constant};
@@ -13,7 +14,7 @@ pub fn fold_constants(expr: PlanExpr, dialect: Dialect) -> PlanExpr {
         return expr;
     }
     let mut is_constant = true;
-    // Fold a chain together with its range check.
+    // An arithmetic chain is folded together with the `Coerce` that checks its integer range.
     let chain = if let Expr::Coerce(chain, _) = &expr { chain } else { &expr };
     chain.for_each_child(&mut |part| is_constant &= part.literal().is_some());
     if !is_constant {
@@ -45,11 +46,11 @@ pub fn compile_scalar(expr: &PlanExpr, columns: &[ColumnId]) -> SqlResult<Physic
     impl ExprRewriter<ColumnId, Box<LogicalPlan>, ColumnSlot, SubPlan> for ScalarCompiler<'_> {
         fn column(&mut self, column: &ColumnId) -> SqlResult<PhysicalExpr> {
             let pos = self.0.iter().position(|it| it == column);
-            let pos = pos.ok_or_else(|| SqlError::new("no other column can be named here"))?;
+            let pos = pos.ok_or_else(|| SqlError::new(SqlState::InvalidColumnReference, "cannot use column reference in this context"))?;
             Ok(Expr::Column(ColumnSlot::Local(pos)))
         }
         fn query(&mut self, _: &Box<LogicalPlan>) -> SqlResult<SubPlan> {
-            Err(SqlError::new("no query can stand here"))
+            Err(SqlError::new(SqlState::FeatureNotSupported, "cannot use subquery in this context"))
         }
     }
     expr.rewrite(&mut ScalarCompiler(columns))

@@ -15,7 +15,8 @@ pub(super) fn propagate_constants(conditions: &mut Vec<PlanExpr>) {
             (Expr::Column(left), Expr::Column(right)) => {
                 equalities.extend([(*left, *right), (*right, *left)]);
             }
-            // Two exact numbers may be equal to one double, and not to each other.
+            // Equality through an inexact type is not transitive: two different integers can
+            // equal the same double.
             (Expr::Column(id), Expr::Literal(value)) | (Expr::Literal(value), Expr::Column(id))
                 if !matches!(value, Value::Real(_) | Value::Numeric(_)) =>
             {

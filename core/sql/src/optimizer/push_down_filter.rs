@@ -10,6 +10,9 @@ use crate::plan::{
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
+/// The number of expression nodes that inlining column definitions may add to a predicate.
+const MAX_INLINING_GROWTH: usize = 256;
+
 /// Pushes the plan's filters, and the extra `conditions`, as close to the scans as possible.
 pub fn push_down_filters(plan: LogicalPlan, mut conditions: Vec<PlanExpr>) -> LogicalPlan {
     let LogicalPlan { operation, columns } = plan;
@@ -200,7 +203,7 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
     fn is_null(expr: &PlanExpr, columns: &ColumnSet) -> bool {
         match expr {
             Expr::Column(id) => columns.contains(*id),
-            Expr::Negate(it) | Expr::Cast(it, _) | Expr::Coerce(it, _) => is_null(it, columns),
+            Expr::Negate(operand) | Expr::Cast(operand, _) | Expr::Coerce(operand, _) => is_null(operand, columns),
             Expr::Chain(first, rest) => {
                 is_null(first, columns) || rest.iter().any(|(_, it)| is_null(it, columns))
             }
@@ -211,10 +214,10 @@ fn rejects_nulls(condition: &PlanExpr, columns: &ColumnSet) -> bool {
         Expr::Compare(_, operands) => {
             is_null(&operands.0, columns) || is_null(&operands.1, columns)
         }
-        Expr::Between(all, false) => is_null(&all.0, columns),
-        Expr::In(it, list, _) => !list.is_empty() && is_null(it, columns),
-        Expr::IsNull(it, true) => is_null(it, columns),
-        Expr::Like(all, _) => is_null(&all.0, columns),
+        Expr::Between(operands, false) => is_null(&operands.0, columns),
+        Expr::In(operand, list, _) => !list.is_empty() && is_null(operand, columns),
+        Expr::IsNull(operand, true) => is_null(operand, columns),
+        Expr::Like(operands, _) => is_null(&operands.0, columns),
         Expr::And(parts) => parts.iter().any(|it| rejects_nulls(it, columns)),
         Expr::Or(parts) => parts.iter().all(|it| rejects_nulls(it, columns)),
         _ => false,
@@ -261,7 +264,7 @@ fn substitute_columns(
         } else {
             match condition.rewrite(&mut ColumnSubstitution(pairs)) {
                 // Nested projections could grow the predicate exponentially.
-                Ok(rewritten) if node_count(&rewritten) <= node_count(&condition) + 256 => {
+                Ok(rewritten) if node_count(&rewritten) <= node_count(&condition) + MAX_INLINING_GROWTH => {
                     pushed.push(rewritten);
                 }
                 _ => retained.push(condition),

@@ -29,7 +29,6 @@ pub struct Expr {
 #[derive(Clone, Debug, PartialEq)]
 pub enum ExprKind {
     Literal(Value),
-    /// Optional table qualifier, column name.
     Column(Option<Ident>, Ident),
     /// Left-associative operators of equal precedence.
     Chain(Box<Expr>, Vec<(BinaryOp, Expr)>),
@@ -38,19 +37,19 @@ pub enum ExprKind {
     Not(Box<Expr>),
     Negate(Box<Expr>),
     BitNot(Box<Expr>),
-    /// `IS [NOT] NULL`. Here and below, the last `bool` means negated.
+    /// `IS [NOT] NULL`.
     IsNull(Box<Expr>, bool),
-    /// `IS [NOT] TRUE` or `FALSE`: operand, truth value, negated.
+    /// `IS [NOT] TRUE` or `IS [NOT] FALSE`.
     IsTruth(Box<Expr>, bool, bool),
     /// `IS [NOT] DISTINCT FROM`.
     IsDistinct(Box<(Expr, Expr)>, bool),
-    /// Operand, lower bound, upper bound.
+    /// `operands` are the tested value, the lower bound and the upper bound.
     Between(Box<(Expr, Expr, Expr)>, bool),
     InList(Box<Expr>, Vec<Expr>, bool),
     InSubquery(Box<Expr>, Box<Query>, bool),
     /// `[NOT]` LIKE: text, pattern, escape.
     Like(Box<(Expr, Expr, Option<Expr>)>, LikeOptions),
-    /// CASE: operand, pairs of WHEN and THEN, ELSE.
+    /// `arms` are the (WHEN, THEN) pairs.
     Case(Option<Box<Expr>>, Vec<(Expr, Expr)>, Option<Box<Expr>>),
     Cast(Box<Expr>, Type),
     Call(Box<FunctionCall>),

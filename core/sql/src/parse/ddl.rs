@@ -6,6 +6,7 @@ use super::statement::{
     AlterTableAction, ColumnDef, CreateIndex, CreateTable, CreateView, DropStatement, ForeignKey,
     IndexScope, ObjectType, ReferentialAction, ShardBy, ShardMethod, Statement,
 };
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::value::Type;
 use alloc::boxed::Box;
@@ -30,10 +31,10 @@ impl Parser<'_> {
         if self.eat_keyword("index") {
             return self.parse_create_index(unique);
         }
-        let object_type = ["trigger", "function", "sequence", "schema", "type", "extension"];
-        if let Some(object_type) = object_type.into_iter().find(|it| self.at_keyword(it)) {
-            let message = format!("there is no CREATE {} yet", object_type.to_uppercase());
-            return Err(SqlError::at(self.peek().span, message));
+        let unsupported = ["trigger", "function", "sequence", "schema", "type", "extension"];
+        if let Some(object_type) = unsupported.into_iter().find(|it| self.at_keyword(it)) {
+            let message = format!("CREATE {} is not supported", object_type.to_uppercase());
+            return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message));
         }
         Err(self.unexpected("TABLE, VIEW or INDEX"))
     }
@@ -119,7 +120,7 @@ impl Parser<'_> {
         if !self.dialect.is_sqlite() && self.eat_keyword("with") {
             self.expect_symbol("(")?;
             self.parse_comma_separated(|parser| {
-                parser.parse_ident("a setting")?;
+                parser.parse_ident("a storage parameter")?;
                 parser.expect_symbol("=")?;
                 parser.parse_expr()
             })?;
@@ -132,7 +133,7 @@ impl Parser<'_> {
             table.query = Some(Box::new(self.parse_query()?));
         }
         if table.columns.is_empty() && table.query.is_none() {
-            return Err(self.unexpected("the columns of the table in parentheses"));
+            return Err(self.unexpected("a parenthesized column list"));
         }
         Ok(Statement::CreateTable(table))
     }
@@ -292,7 +293,7 @@ impl Parser<'_> {
         };
         let method = match keyword {
             Some("hash") if self.eat_keyword("using") => {
-                ShardMethod::VendorHash(self.parse_ident("a product")?)
+                ShardMethod::VendorHash(self.parse_ident("a hash function")?)
             }
             Some("hash") => ShardMethod::Hash,
             Some("ring") => ShardMethod::Ring,

@@ -6,9 +6,9 @@ use super::statement::{
     Assignment, ConflictResolution, ConflictTarget, Delete, Insert, OnConflictClause, Statement,
     Update,
 };
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use alloc::boxed::Box;
-use alloc::format;
 use alloc::vec::Vec;
 
 impl Parser<'_> {
@@ -26,7 +26,7 @@ impl Parser<'_> {
         self.expect_keyword("into")?;
         let table = self.parse_table_name()?;
         let alias =
-            if self.eat_keyword("as") { Some(self.parse_ident("the table here")?) } else { None };
+            if self.eat_keyword("as") { Some(self.parse_ident("the table alias")?) } else { None };
         let columns = if self.at_symbol("(") && !self.at_query() {
             self.parse_ident_list("a column")?
         } else {
@@ -99,9 +99,9 @@ impl Parser<'_> {
             return Err(self.unexpected("NOTHING or UPDATE"));
         }
         let Some(target) = target else {
-            let message = "ON CONFLICT DO UPDATE needs columns in which rows meet";
-            return Err(SqlError::at(start.through(self.prev_span()), message)
-                .hint("write them in parentheses: ON CONFLICT (id) DO UPDATE"));
+            let message = "ON CONFLICT DO UPDATE requires inference specification or constraint name";
+            return Err(SqlError::at(SqlState::SyntaxError, start.through(self.prev_span()), message)
+                .hint("for example, ON CONFLICT (id) DO UPDATE"));
         };
         self.expect_keyword("set")?;
         let assignments = self.parse_assignments()?;
@@ -131,15 +131,14 @@ impl Parser<'_> {
             parser.eat_keyword("row");
             let start = parser.peek().span;
             if parser.at_query() {
-                return Err(SqlError::at(start, "a query gives one value here, not several yet"));
+                return Err(SqlError::at(SqlState::FeatureNotSupported, start, "multiple-column assignment from a subquery is not supported"));
             }
             parser.expect_symbol("(")?;
             let values = parser.parse_comma_separated(Self::parse_expr_or_default)?;
             parser.expect_symbol(")")?;
             if columns.len() != values.len() {
-                let message =
-                    format!("{} values are given for {} columns", values.len(), columns.len());
-                return Err(SqlError::at(start.through(parser.prev_span()), message));
+                let message = "number of columns does not match number of values";
+                return Err(SqlError::at(SqlState::SyntaxError, start.through(parser.prev_span()), message));
             }
             Ok(columns.into_iter().zip(values).collect::<Vec<_>>())
         })?;
@@ -156,7 +155,7 @@ impl Parser<'_> {
 
     fn parse_target_alias(&mut self) -> SqlResult<Option<Ident>> {
         if self.eat_keyword("as") {
-            return self.parse_ident("the table here").map(Some);
+            return self.parse_ident("the table alias").map(Some);
         }
         Ok(if self.at_keyword("set") { None } else { self.eat_ident() })
     }

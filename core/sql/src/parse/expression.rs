@@ -3,6 +3,7 @@
 use super::Parser;
 use super::ast::{Expr, ExprKind, LikeOptions};
 use super::lexer::TokenKind;
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use crate::operator::{BinaryOp, Comparison};
@@ -26,8 +27,28 @@ enum Operator {
     Collate,
 }
 
+const OR_PRECEDENCE: u8 = 1;
+const AND_PRECEDENCE: u8 = 2;
 const NOT_PRECEDENCE: u8 = 3;
+const IS_PRECEDENCE: u8 = 4;
 const UNARY_PRECEDENCE: u8 = 10;
+/// `::` and COLLATE.
+const POSTFIX_PRECEDENCE: u8 = 11;
+
+/// The precedence levels that differ between dialects.
+struct Precedences {
+    equality: u8,
+    in_like_between: u8,
+    ordering: u8,
+    bitwise: u8,
+    additive: u8,
+    multiplicative: u8,
+    concat: u8,
+}
+
+const POSTGRES_PRECEDENCES: Precedences = Precedences { equality: 5, in_like_between: 6, ordering: 5, bitwise: 7, additive: 8, multiplicative: 9, concat: 7 };
+
+const SQLITE_PRECEDENCES: Precedences = Precedences { equality: 4, in_like_between: 4, ordering: 5, bitwise: 6, additive: 7, multiplicative: 8, concat: 9 };
 
 impl Parser<'_> {
     pub(super) fn parse_expr(&mut self) -> SqlResult<Expr> {
@@ -104,29 +125,26 @@ impl Parser<'_> {
     /// Returns the operator, whether NOT precedes it, and its precedence.
     fn peek_operator(&self) -> Option<(Operator, bool, u8)> {
         let is_sqlite = self.dialect.is_sqlite();
-        // Equality; IN, LIKE and BETWEEN; ordering; bitwise; additive; multiplicative;
-        // concatenation.
-        let precedences: [u8; 7] =
-            if is_sqlite { [4, 4, 5, 6, 7, 8, 9] } else { [5, 6, 5, 7, 8, 9, 7] };
+        let precedences = if is_sqlite { SQLITE_PRECEDENCES } else { POSTGRES_PRECEDENCES };
         if let TokenKind::Symbol(symbol) = self.peek().kind {
             let (op, precedence) = match symbol {
-                "=" | "==" => (BinaryOp::Compare(Comparison::Equal), precedences[0]),
-                "<>" | "!=" => (BinaryOp::Compare(Comparison::NotEqual), precedences[0]),
-                "<" => (BinaryOp::Compare(Comparison::Less), precedences[2]),
-                "<=" => (BinaryOp::Compare(Comparison::LessEqual), precedences[2]),
-                ">" => (BinaryOp::Compare(Comparison::Greater), precedences[2]),
-                ">=" => (BinaryOp::Compare(Comparison::GreaterEqual), precedences[2]),
-                "&" => (BinaryOp::BitAnd, precedences[3]),
-                "|" => (BinaryOp::BitOr, precedences[3]),
-                "<<" => (BinaryOp::ShiftLeft, precedences[3]),
-                ">>" => (BinaryOp::ShiftRight, precedences[3]),
-                "+" => (BinaryOp::Add, precedences[4]),
-                "-" => (BinaryOp::Subtract, precedences[4]),
-                "*" => (BinaryOp::Multiply, precedences[5]),
-                "/" => (BinaryOp::Divide, precedences[5]),
-                "%" => (BinaryOp::Modulo, precedences[5]),
-                "||" => (BinaryOp::Concat, precedences[6]),
-                "::" => return Some((Operator::Cast, false, 11)),
+                "=" | "==" => (BinaryOp::Compare(Comparison::Equal), precedences.equality),
+                "<>" | "!=" => (BinaryOp::Compare(Comparison::NotEqual), precedences.equality),
+                "<" => (BinaryOp::Compare(Comparison::Less), precedences.ordering),
+                "<=" => (BinaryOp::Compare(Comparison::LessEqual), precedences.ordering),
+                ">" => (BinaryOp::Compare(Comparison::Greater), precedences.ordering),
+                ">=" => (BinaryOp::Compare(Comparison::GreaterEqual), precedences.ordering),
+                "&" => (BinaryOp::BitAnd, precedences.bitwise),
+                "|" => (BinaryOp::BitOr, precedences.bitwise),
+                "<<" => (BinaryOp::ShiftLeft, precedences.bitwise),
+                ">>" => (BinaryOp::ShiftRight, precedences.bitwise),
+                "+" => (BinaryOp::Add, precedences.additive),
+                "-" => (BinaryOp::Subtract, precedences.additive),
+                "*" => (BinaryOp::Multiply, precedences.multiplicative),
+                "/" => (BinaryOp::Divide, precedences.multiplicative),
+                "%" => (BinaryOp::Modulo, precedences.multiplicative),
+                "||" => (BinaryOp::Concat, precedences.concat),
+                "::" => return Some((Operator::Cast, false, POSTFIX_PRECEDENCE)),
                 _ => return None,
             };
             return Some((Operator::Infix(op), false, precedence));
@@ -134,18 +152,19 @@ impl Parser<'_> {
         let negated = self.at_keyword("not");
         let word = self.nth_word(usize::from(negated));
         let is = |keyword: &str| word.eq_ignore_ascii_case(keyword);
+        // Dispatching on the length first avoids most string comparisons.
         let (operator, precedence) = match word.len() {
-            2 if is("or") => (Operator::Or, 1),
-            2 if is("is") => (Operator::Is, 4),
-            2 if is("in") => (Operator::In, precedences[1]),
-            3 if is("and") => (Operator::And, 2),
-            4 if is("like") => (Operator::Like { case_insensitive: is_sqlite }, precedences[1]),
-            4 if is("null") && negated => (Operator::NotNull, 4),
-            5 if is("ilike") => (Operator::Like { case_insensitive: true }, precedences[1]),
-            6 if is("isnull") => (Operator::IsNull, 4),
-            7 if is("between") => (Operator::Between, precedences[1]),
-            7 if is("notnull") => (Operator::NotNull, 4),
-            7 if is("collate") => (Operator::Collate, 11),
+            2 if is("or") => (Operator::Or, OR_PRECEDENCE),
+            2 if is("is") => (Operator::Is, IS_PRECEDENCE),
+            2 if is("in") => (Operator::In, precedences.in_like_between),
+            3 if is("and") => (Operator::And, AND_PRECEDENCE),
+            4 if is("like") => (Operator::Like { case_insensitive: is_sqlite }, precedences.in_like_between),
+            4 if is("null") && negated => (Operator::NotNull, IS_PRECEDENCE),
+            5 if is("ilike") => (Operator::Like { case_insensitive: true }, precedences.in_like_between),
+            6 if is("isnull") => (Operator::IsNull, IS_PRECEDENCE),
+            7 if is("between") => (Operator::Between, precedences.in_like_between),
+            7 if is("notnull") => (Operator::NotNull, IS_PRECEDENCE),
+            7 if is("collate") => (Operator::Collate, POSTFIX_PRECEDENCE),
             _ => return None,
         };
         let may_be_negated = matches!(
@@ -210,11 +229,11 @@ impl Parser<'_> {
             Operator::Collate => {
                 // Only bytewise collations are supported.
                 let name = self.parse_ident("a collation")?;
-                if matches!(name.text.as_str(), "binary" | "c" | "posix" | "ucs_basic") {
+                if matches!(name.text.to_ascii_lowercase().as_str(), "binary" | "c" | "posix" | "ucs_basic") {
                     return Ok(left);
                 }
-                let message = alloc::format!("there is no collation {}", name.text);
-                Err(crate::error::SqlError::at(name.span, message).hint("there is \"C\""))
+                let message = alloc::format!("collation \"{}\" does not exist", name.text);
+                Err(SqlError::at(SqlState::UndefinedObject, name.span, message).hint("only bytewise collations, such as \"C\", are supported"))
             }
         }
     }
@@ -238,8 +257,8 @@ impl Parser<'_> {
             (Comparison::Equal, false) => false,
             (Comparison::NotEqual, true) => true,
             _ => {
-                return Err(SqlError::at(word, "there are only = ANY and <> ALL of a query yet")
-                    .hint("compare with min() or max() of it"));
+                return Err(SqlError::at(SqlState::FeatureNotSupported, word, "quantified comparisons other than = ANY and <> ALL are not supported")
+                    .hint("compare with min() or max() of the subquery instead"));
             }
         };
         self.pos += 2;
@@ -306,7 +325,7 @@ impl Parser<'_> {
         } else if !self.dialect.is_sqlite() {
             return Err(self.unexpected("NULL, TRUE, FALSE or DISTINCT FROM"));
         }
-        let right = self.parse_subexpr(5)?;
+        let right = self.parse_subexpr(IS_PRECEDENCE + 1)?;
         let height = height.max(right.height);
         let operands = Box::new((left, right));
         self.make_expr(ExprKind::IsDistinct(operands, is_distinct == negated), start, height)
@@ -335,5 +354,18 @@ impl Parser<'_> {
         self.expect_symbol(")")?;
         let height = list.iter().fold(height, |height, it| height.max(it.height));
         self.make_expr(ExprKind::InList(left.into(), list, negated), start, height)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::parse::parse;
+    use crate::{Dialect, SqlState};
+
+    #[test]
+    fn accepts_only_bytewise_collations() {
+        let error_state = |sql| parse(sql, Dialect::Postgres).err().map(|error| error.state);
+        assert_eq!(error_state(r#"SELECT 'a' COLLATE "C", 'b' COLLATE "POSIX""#), None);
+        assert_eq!(error_state(r#"SELECT 'a' COLLATE "de_DE""#), Some(SqlState::UndefinedObject));
     }
 }

@@ -3,6 +3,7 @@
 use super::Parser;
 use super::ast::{Join, JoinConstraint, JoinKind, TableRef, TableRefKind, TableWithJoins};
 use super::lexer::TokenKind;
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::limits;
 use alloc::format;
@@ -13,8 +14,8 @@ impl Parser<'_> {
         let sources = self.parse_comma_separated(Self::parse_table_with_joins)?;
         let count: usize = sources.iter().map(|it| 1 + it.joins.len()).sum();
         if count > limits::MAX_FROM_ITEMS {
-            let message = format!("FROM has {count} sources, more than {}", limits::MAX_FROM_ITEMS);
-            return Err(SqlError::at(sources[0].first.span, message));
+            let message = format!("FROM clause has {count} items; the limit is {}", limits::MAX_FROM_ITEMS);
+            return Err(SqlError::at(SqlState::ProgramLimitExceeded, sources[0].first.span, message));
         }
         Ok(sources)
     }
@@ -38,8 +39,8 @@ impl Parser<'_> {
             };
             joins.push(Join { kind, source, on });
             if joins.len() > limits::MAX_FROM_ITEMS {
-                let message = format!("FROM has more than {} sources", limits::MAX_FROM_ITEMS);
-                return Err(SqlError::at(self.peek().span, message));
+                let message = format!("FROM clause has more than {} items", limits::MAX_FROM_ITEMS);
+                return Err(SqlError::at(SqlState::ProgramLimitExceeded, self.peek().span, message));
             }
         }
         self.depth -= 1;
@@ -79,7 +80,7 @@ impl Parser<'_> {
             && !self.at_symbol("(")
             && !matches!(self.peek_nth(1).kind, TokenKind::Symbol("("))
         {
-            return Err(self.unexpected("a query in parentheses"));
+            return Err(self.unexpected("a parenthesized subquery"));
         }
         let kind = if self.at_symbol("(") {
             let is_query = self.at_derived_table();
@@ -108,7 +109,7 @@ impl Parser<'_> {
             }
         };
         let alias = if self.eat_keyword("as") {
-            Some(self.parse_ident("the source")?)
+            Some(self.parse_ident("the table alias")?)
         } else if self.at_keyword("indexed") || self.at_keyword("not") || self.at_window_clause() {
             None
         } else {

@@ -1,5 +1,6 @@
 //! SQL lexer.
 
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
@@ -34,8 +35,8 @@ const SYMBOLS: [&str; 32] = [
 pub(super) fn tokenize(text: &str, dialect: Dialect) -> SqlResult<Vec<Token>> {
     if text.len() > limits::MAX_SQL_BYTES {
         let message =
-            format!("a text of {} bytes is longer than {}", text.len(), limits::MAX_SQL_BYTES);
-        return Err(SqlError::new(message));
+            format!("SQL text is {} bytes long; the limit is {}", text.len(), limits::MAX_SQL_BYTES);
+        return Err(SqlError::new(SqlState::ProgramLimitExceeded, message));
     }
     let mut lexer = Lexer { text, pos: 0, dialect };
     let mut tokens = Vec::with_capacity(text.len() / 4 + 1);
@@ -70,7 +71,7 @@ impl Lexer<'_> {
         loop {
             let start = self.pos;
             match (self.peek(0), self.peek(1)) {
-                (b' ' | b'\t' | b'\n' | b'\r' | 12, _) => self.pos += 1,
+                (b' ' | b'\t' | b'\n' | b'\r' | b'\x0c', _) => self.pos += 1,
                 (b'-', b'-') => {
                     self.pos =
                         self.text[start..].find('\n').map_or(self.text.len(), |it| start + it);
@@ -93,8 +94,8 @@ impl Lexer<'_> {
                             _ if self.pos >= self.text.len() => {
                                 self.pos = start + 2;
                                 let span = self.span_from(start);
-                                return Err(SqlError::at(span, "this comment has no end")
-                                    .hint("it ends with */"));
+                                return Err(SqlError::at(SqlState::SyntaxError, span, "unterminated /* comment")
+                                    .hint("add the closing */"));
                             }
                             _ => self.pos += 1,
                         }
@@ -124,7 +125,7 @@ impl Lexer<'_> {
             b'$' => self.scan_dollar_quoted().map(TokenKind::StringLiteral),
             b'0'..=b'9' => self.scan_number(),
             b'.' if self.peek(1).is_ascii_digit() => self.scan_number(),
-            _ if first == b'_' || first.is_ascii_alphabetic() || first >= 128 => {
+            _ if first == b'_' || first.is_ascii_alphabetic() || !first.is_ascii() => {
                 let is_word_char = |ch: char| ch.is_alphanumeric() || matches!(ch, '_' | '$');
                 let rest = &self.text[start..];
                 self.pos += rest.find(|ch| !is_word_char(ch)).unwrap_or(rest.len());
@@ -144,7 +145,7 @@ impl Lexer<'_> {
         let start = self.pos;
         let ch = self.text[start..].chars().next().unwrap_or(' ');
         self.pos += ch.len_utf8();
-        Err(SqlError::at(self.span_from(start), format!("{ch:?} means nothing here")))
+        Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), format!("syntax error: unexpected character {ch:?}")))
     }
 
     /// A doubled quote stands for itself. `escapes` enables backslash escapes.
@@ -182,9 +183,9 @@ impl Lexer<'_> {
             }
         }
         self.pos = start + 1;
-        let description = if end == '\'' { "text" } else { "name" };
-        Err(SqlError::at(self.span_from(start), format!("this {description} has no end"))
-            .hint(format!("it ends with {end}")))
+        let description = if end == '\'' { "string" } else { "identifier" };
+        Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), format!("unterminated quoted {description}"))
+            .hint(format!("add the closing {end}")))
     }
 
     /// Scans `$$…$$` or `$tag$…$tag$`.
@@ -195,15 +196,15 @@ impl Lexer<'_> {
             |tag: &&str| tag[1..tag.len() - 1].chars().all(|it| it == '_' || it.is_alphanumeric());
         let Some(tag) = tag.filter(is_tag) else {
             self.pos += 1;
-            return Err(SqlError::at(
+            return Err(SqlError::at(SqlState::FeatureNotSupported,
                 self.span_from(start),
-                "parameters such as $1 cannot be given here",
+                "parameters such as $1 are not supported",
             ));
         };
         let Some(end) = rest[tag.len()..].find(tag) else {
             self.pos += tag.len();
-            return Err(SqlError::at(self.span_from(start), "this text has no end")
-                .hint(format!("it ends with {tag}")));
+            return Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), "unterminated dollar-quoted string")
+                .hint(format!("add the closing {tag}")));
         };
         self.pos += 2 * tag.len() + end;
         Ok(rest[tag.len()..tag.len() + end].into())
@@ -233,8 +234,8 @@ impl Lexer<'_> {
                 self.pos += 1;
             }
             let content = &self.text[start..self.pos];
-            return Err(SqlError::at(self.span_from(start), format!("{content} is no number"))
-                .hint("a name that begins with a digit stands in double quotes"));
+            return Err(SqlError::at(SqlState::SyntaxError, self.span_from(start), format!("trailing junk after numeric literal at or near \"{content}\""))
+                .hint("an identifier that starts with a digit must be double-quoted"));
         }
         Ok(TokenKind::Number)
     }

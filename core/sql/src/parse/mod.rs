@@ -21,14 +21,18 @@ mod window;
 use super::dialect::Dialect;
 use super::error::{Span, SqlError, SqlResult};
 use super::limits;
+use crate::SqlState;
 use alloc::format;
-use alloc::string::{String, ToString};
+use alloc::string::String;
 use alloc::vec::Vec;
 use ast::Ident;
 use lexer::{Token, TokenKind};
 pub use requote::without_double_quotes;
 use shardlab_base::text::nearest;
 use statement::Statement;
+
+/// Syntax errors truncate the offending token to this length.
+const MAX_EXCERPT_CHARS: usize = 40;
 
 /// Parses semicolon-separated statements.
 pub fn parse(text: &str, dialect: Dialect) -> SqlResult<Vec<(Statement, Span)>> {
@@ -205,7 +209,7 @@ impl<'t> Parser<'t> {
             }
             _ if self.at_symbol("(") => Ok(Statement::Query(self.parse_query()?)),
             _ => {
-                let error = SqlError::at(self.peek().span, self.expected_message("a statement"));
+                let error = SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message("a statement"));
                 let suggestion =
                     nearest(&word, STATEMENT_KEYWORDS.into_iter()).filter(|_| !word.is_empty());
                 Err(error.with_suggestion(suggestion.map(str::to_ascii_uppercase).as_deref()))
@@ -338,20 +342,16 @@ impl<'t> Parser<'t> {
 
     fn expected_message(&self, expected: &str) -> String {
         let token = self.peek();
-        let found = match &token.kind {
-            TokenKind::Eof => "the text ends".to_string(),
-            _ => {
-                let lexeme = self.source_text(token.span);
-                let short: String = lexeme.chars().take(40).collect();
-                format!("here stands {short}")
-            }
-        };
-        format!("{expected} is expected, but {found}")
+        if token.kind == TokenKind::Eof {
+            return format!("syntax error at end of input: expected {expected}");
+        }
+        let excerpt: String = self.source_text(token.span).chars().take(MAX_EXCERPT_CHARS).collect();
+        format!("syntax error at or near \"{excerpt}\": expected {expected}")
     }
 
     /// A syntax error at the next token, with a hint if it or its predecessor resembles a keyword.
     fn unexpected(&self, expected: &str) -> SqlError {
-        let error = SqlError::at(self.peek().span, self.expected_message(expected));
+        let error = SqlError::at(SqlState::SyntaxError, self.peek().span, self.expected_message(expected));
         let suggestion = |word: &str| {
             let reserved = RESERVED_KEYWORDS.into_iter().filter(|reserved| reserved.len() > 3);
             let lowercase = word.to_ascii_lowercase();
@@ -364,7 +364,7 @@ impl<'t> Parser<'t> {
         let previous = self.source_text(self.prev_span());
         // A misspelt keyword parses as an identifier, so the error surfaces one token later.
         if let Some(suggestion) = suggestion(previous).filter(|_| self.pos > 0) {
-            return error.hint(format!("did you mean {suggestion} by {previous}?"));
+            return error.hint(format!("did you mean {suggestion} instead of {previous}?"));
         }
         match suggestion(self.peek_word()) {
             Some(suggestion) => error.hint(format!("did you mean {suggestion}?")),
@@ -379,7 +379,7 @@ impl<'t> Parser<'t> {
     }
 
     fn depth_error(&self) -> SqlError {
-        let message = format!("this is nested deeper than {} levels", limits::MAX_EXPR_DEPTH);
-        SqlError::at(self.peek().span, message)
+        let message = format!("expression is nested more than {} levels deep", limits::MAX_EXPR_DEPTH);
+        SqlError::at(SqlState::StatementTooComplex, self.peek().span, message)
     }
 }

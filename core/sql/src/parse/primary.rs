@@ -3,6 +3,7 @@
 use super::Parser;
 use super::ast::{Expr, ExprKind, FunctionCall, Ident, Query, WindowSpec};
 use super::lexer::TokenKind;
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use crate::value::{Decimal, Type, Value, cast, decode_hex};
@@ -13,6 +14,9 @@ use alloc::vec::Vec;
 
 /// `now()` is constant to keep results deterministic.
 const NOW: &str = "2026-01-01 00:00:00";
+
+/// Levels that the binder adds when it expands a row comparison: OR, AND and the comparison.
+const ROW_EXPANSION_HEIGHT: u16 = 3;
 
 impl Parser<'_> {
     pub(super) fn parse_primary(&mut self) -> SqlResult<Expr> {
@@ -57,7 +61,7 @@ impl Parser<'_> {
             }
         };
         let Some(value) = value else {
-            return Err(SqlError::at(span, format!("{lexeme} is no number that can be held")));
+            return Err(SqlError::at(SqlState::NumericValueOutOfRange, span, format!("numeric literal \"{lexeme}\" is out of range")));
         };
         self.make_expr(ExprKind::Literal(value), start, 0)
     }
@@ -104,8 +108,7 @@ impl Parser<'_> {
             let mut parts = vec![inner];
             parts.append(&mut self.parse_comma_separated(Self::parse_expr)?);
             self.expect_symbol(")")?;
-            // Reserve height for the binder's expansion of row comparisons.
-            let height = parts.iter().fold(0, |height, it| height.max(it.height)) + 3;
+            let height = parts.iter().fold(0, |height, it| height.max(it.height)) + ROW_EXPANSION_HEIGHT;
             return self.make_expr(ExprKind::Row(parts), start, height);
         }
         self.expect_symbol(")")?;
@@ -148,13 +151,13 @@ impl Parser<'_> {
             "x" if is_typed && self.dialect.is_sqlite() => {
                 self.pos += 1;
                 let TokenKind::StringLiteral(digits) = &self.peek().kind else {
-                    return Err(self.unexpected("digits"));
+                    return Err(self.unexpected("hexadecimal digits"));
                 };
                 let bytes = decode_hex(digits);
                 self.pos += 1;
                 let span = start.through(self.prev_span());
                 let bytes = bytes
-                    .ok_or_else(|| SqlError::at(span, "two hexadecimal digits make a byte"))?;
+                    .ok_or_else(|| SqlError::at(SqlState::SyntaxError, span, "invalid blob literal: expected pairs of hexadecimal digits"))?;
                 self.make_expr(ExprKind::Literal(Value::Bytes(bytes.into())), start, 0)
             }
             "date" | "timestamp" | "timestamptz" | "interval"
@@ -165,8 +168,8 @@ impl Parser<'_> {
             "timestamp" if self.nth_at_keyword(2, "time") && self.nth_at_keyword(3, "zone") => {
                 self.parse_temporal_literal(start)
             }
-            "time" if is_typed => Err(SqlError::at(start, format!("there is no type {word} yet"))
-                .hint("there are DATE, TIMESTAMP and INTERVAL")),
+            "time" if is_typed => Err(SqlError::at(SqlState::FeatureNotSupported, start, format!("type \"{word}\" is not supported"))
+                .hint("use DATE, TIMESTAMP or INTERVAL")),
             "now" | "current_timestamp" | "current_date"
                 if (is_call || word != "now") && !self.dialect.is_sqlite() =>
             {
@@ -191,7 +194,7 @@ impl Parser<'_> {
     fn parse_temporal_literal(&mut self, start: Span) -> SqlResult<Expr> {
         let data_type = self.parse_data_type()?;
         let TokenKind::StringLiteral(text) = &self.peek().kind else {
-            return Err(self.unexpected("a text"));
+            return Err(self.unexpected("a string literal"));
         };
         let mut text = text.clone();
         self.pos += 1;
@@ -201,9 +204,9 @@ impl Parser<'_> {
         {
             self.pos += 1;
             if self.at_keyword("to") || !is_integer(&text) {
-                let message = format!("before {} stands a whole number", unit.to_uppercase());
-                return Err(SqlError::at(start.through(self.prev_span()), message)
-                    .hint("INTERVAL '3 days 04:05' says all in one text"));
+                let message = format!("interval qualifier {} is only supported on its own, after an integer", unit.to_uppercase());
+                return Err(SqlError::at(SqlState::FeatureNotSupported, start.through(self.prev_span()), message)
+                    .hint("put the units in the string, as in INTERVAL '3 days 04:05'"));
             }
             text = format!("{} {unit}", text.trim());
         }
@@ -221,7 +224,7 @@ impl Parser<'_> {
         let field = match &self.peek().kind {
             TokenKind::StringLiteral(field) => field.to_lowercase(),
             TokenKind::Word => self.peek_word().to_lowercase(),
-            _ => return Err(self.unexpected("a part such as YEAR")),
+            _ => return Err(self.unexpected("a field name such as YEAR")),
         };
         self.pos += 1;
         let field = self.make_expr(ExprKind::Literal(Value::text(&field)), span, 0)?;
@@ -310,13 +313,14 @@ impl Parser<'_> {
         let span = self.peek().span;
         let word = self.peek_word().to_ascii_lowercase();
         let Some(data_type) = Type::from_name(&word, self.dialect) else {
-            let message = if word.is_empty() {
-                self.expected_message("a type")
+            let (state, message) = if word.is_empty() {
+                (SqlState::SyntaxError, self.expected_message("a type"))
             } else {
-                format!("there is no type {word}")
+                (SqlState::UndefinedObject, format!("type \"{word}\" does not exist"))
             };
-            let hint = "there are INTEGER, BIGINT, NUMERIC, DOUBLE PRECISION, TEXT, BOOLEAN, DATE, TIMESTAMP and INTERVAL";
-            return Err(SqlError::at(span, message).hint(hint));
+            let hint = "supported types include INTEGER, BIGINT, NUMERIC, DOUBLE PRECISION, TEXT, \
+                        BOOLEAN, DATE, TIMESTAMP and INTERVAL";
+            return Err(SqlError::at(state, span, message).hint(hint));
         };
         self.pos += 1;
         self.eat_keyword("precision");
@@ -329,8 +333,8 @@ impl Parser<'_> {
             self.eat_keywords(&["without", "time", "zone"]);
             if self.at_symbol("(") || self.at_keyword("with") && self.nth_at_keyword(1, "time") {
                 let modifier = if self.at_symbol("(") { "precision" } else { "time zone" };
-                let message = format!("{} has no {modifier} yet", data_type.name());
-                return Err(SqlError::at(self.peek().span, message));
+                let message = format!("type {} does not support a {modifier}", data_type.name());
+                return Err(SqlError::at(SqlState::FeatureNotSupported, self.peek().span, message));
             }
         }
         if data_type.is_decimal() && self.eat_symbol("(") {
@@ -365,10 +369,11 @@ impl Parser<'_> {
             }
             _ => {
                 let message = format!(
-                    "NUMERIC takes 1 to {max_digits} digits, and up to {max_digits} of them behind the point"
+                    "NUMERIC precision must be between 1 and {max_digits}, and scale between \
+                     -{max_digits} and {max_digits}"
                 );
-                Err(SqlError::at(start.through(self.prev_span()), message)
-                    .hint("NUMERIC(10, 2) has eight digits before its point and two behind it"))
+                Err(SqlError::at(SqlState::InvalidParameterValue, start.through(self.prev_span()), message)
+                    .hint("NUMERIC(10, 2) has 10 digits, 2 of them after the decimal point"))
             }
         }
     }
@@ -378,10 +383,10 @@ impl Parser<'_> {
         self.query_depth += 1;
         if self.query_depth > limits::MAX_QUERY_DEPTH {
             let message = format!(
-                "queries stand in each other deeper than {} levels",
+                "subqueries are nested more than {} levels deep",
                 limits::MAX_QUERY_DEPTH
             );
-            return Err(SqlError::at(self.peek().span, message));
+            return Err(SqlError::at(SqlState::StatementTooComplex, self.peek().span, message));
         }
         Ok(())
     }

@@ -7,6 +7,7 @@ use super::ast::{
 };
 use super::lexer::TokenKind;
 use super::statement::{Delete, Insert, Statement, Update};
+use crate::SqlState;
 use crate::error::{Span, SqlError, SqlResult};
 use crate::limits;
 use alloc::boxed::Box;
@@ -51,8 +52,8 @@ impl Parser<'_> {
         while let Some(operator) = self.parse_set_operator() {
             if rest.len() + 1 >= limits::MAX_SET_OPERANDS {
                 let message =
-                    format!("a query joins more than {} others", limits::MAX_SET_OPERANDS);
-                return Err(SqlError::at(self.peek().span, message));
+                    format!("set operation has more than {} operands", limits::MAX_SET_OPERANDS);
+                return Err(SqlError::at(SqlState::ProgramLimitExceeded, self.peek().span, message));
             }
             rest.push((operator, self.parse_query_term()?));
         }
@@ -106,7 +107,7 @@ impl Parser<'_> {
         }
         let recursive = self.eat_keyword("recursive");
         self.parse_comma_separated(|parser| {
-            let name = parser.parse_ident("a query")?;
+            let name = parser.parse_ident("a WITH query")?;
             let columns = if parser.at_symbol("(") {
                 parser.parse_ident_list("a column")?
             } else {
@@ -120,9 +121,9 @@ impl Parser<'_> {
             let query = parser.parse_query()?;
             parser.expect_symbol(")")?;
             if recursive && (parser.at_keyword("search") || parser.at_keyword("cycle")) {
-                let message = format!("there is no {} yet", parser.peek_word().to_uppercase());
-                return Err(SqlError::at(parser.peek().span, message)
-                    .hint("a column with the way so far can tell the order, and find circles"));
+                let message = format!("{} clause is not supported", parser.peek_word().to_uppercase());
+                return Err(SqlError::at(SqlState::FeatureNotSupported, parser.peek().span, message)
+                    .hint("track the path in a column to order rows or detect cycles"));
             }
             Ok(Cte { name, columns, query, recursive })
         })
@@ -223,7 +224,7 @@ impl Parser<'_> {
         let name = if self.eat_keyword("as") {
             match self.eat_ident() {
                 Some(name) => Some(name),
-                None => Some(self.parse_label("a name")?),
+                None => Some(self.parse_label("a column alias")?),
             }
         } else {
             self.eat_ident()

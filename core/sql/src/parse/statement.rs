@@ -71,7 +71,7 @@ pub enum TransactionControl {
     RollbackTo(Ident),
     /// PREPARE TRANSACTION with its global transaction identifier.
     Prepare(String),
-    /// COMMIT PREPARED (true) or ROLLBACK PREPARED.
+    /// COMMIT PREPARED or ROLLBACK PREPARED. `gid` is the global transaction identifier.
     FinishPrepared(String, bool),
 }
 

@@ -58,7 +58,7 @@ impl Parser<'_> {
     /// Parses the global identifier of a prepared transaction.
     fn parse_gid(&mut self) -> SqlResult<String> {
         let TokenKind::StringLiteral(name) = &self.peek().kind else {
-            return Err(self.unexpected("a name in single quotes"));
+            return Err(self.unexpected("a transaction identifier in single quotes"));
         };
         let name = name.clone();
         self.pos += 1;
@@ -102,7 +102,7 @@ impl Parser<'_> {
         {
             Ok(IsolationLevel::ReadCommitted)
         } else {
-            Err(self.unexpected("READ COMMITTED or REPEATABLE READ"))
+            Err(self.unexpected("READ COMMITTED, REPEATABLE READ or SERIALIZABLE"))
         }
     }
 

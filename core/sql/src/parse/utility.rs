@@ -47,7 +47,7 @@ impl Parser<'_> {
         let text = match &self.peek().kind {
             TokenKind::Word => self.peek_word().to_ascii_lowercase(),
             TokenKind::StringLiteral(text) => text.to_ascii_lowercase(),
-            _ => return Err(self.unexpected("a word")),
+            _ => return Err(self.unexpected("an option value")),
         };
         self.pos += 1;
         Ok(Statement::Set(name, Some(Ident { text, span: self.prev_span() })))
@@ -61,10 +61,10 @@ impl Parser<'_> {
         let columns =
             if self.at_symbol("(") { self.parse_ident_list("a column")? } else { Vec::new() };
         self.expect_keyword("from")?;
-        self.expect_keyword("csv").map_err(|it| it.hint("write COPY t FROM CSV $$1,ann$$"))?;
+        self.expect_keyword("csv").map_err(|it| it.hint("COPY only reads inline data, as in COPY t FROM CSV $$1,ann$$"))?;
         let header = self.eat_keyword("header");
         let TokenKind::StringLiteral(text) = &self.peek().kind else {
-            return Err(self.unexpected("a text with the records"));
+            return Err(self.unexpected("a string literal containing CSV data"));
         };
         // Ignore a newline after the opening quote.
         let text = text.strip_prefix('\n').unwrap_or(text).into();

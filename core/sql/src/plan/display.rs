@@ -20,7 +20,7 @@ pub fn format_expr(expr: &PlanExpr, columns: &[ColumnInfo]) -> String {
 }
 
 fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
-    // Skip output that would be truncated.
+    // Skip output that would be truncated. A character takes at most four bytes in UTF-8.
     if text.len() > 4 * MAX_CHARS {
         return;
     }
@@ -54,13 +54,13 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
         }
         Expr::And(parts) => join(parts, " AND "),
         Expr::Or(parts) => join(parts, " OR "),
-        Expr::Not(it) => format!("NOT {}", operand(it)),
-        Expr::Negate(it) => format!("-{}", operand(it)),
-        Expr::BitNot(it) => format!("~{}", operand(it)),
-        Expr::IsNull(it, negated) => format!("{} IS {}NULL", operand(it), not(*negated)),
-        Expr::IsTruth(it, truth, negated) => {
+        Expr::Not(inner) => format!("NOT {}", operand(inner)),
+        Expr::Negate(inner) => format!("-{}", operand(inner)),
+        Expr::BitNot(inner) => format!("~{}", operand(inner)),
+        Expr::IsNull(inner, negated) => format!("{} IS {}NULL", operand(inner), not(*negated)),
+        Expr::IsTruth(inner, truth, negated) => {
             let truth = if *truth { "TRUE" } else { "FALSE" };
-            format!("{} IS {}{truth}", operand(it), not(*negated))
+            format!("{} IS {}{truth}", operand(inner), not(*negated))
         }
         Expr::IsDistinct(operands, negated) => {
             format!(
@@ -79,18 +79,18 @@ fn write(expr: &PlanExpr, columns: &[ColumnInfo], text: &mut String) {
                 operand(&it.2)
             )
         }
-        Expr::In(it, list, negated) => {
-            format!("{} {}IN ({})", operand(it), not(*negated), join(list, ", "))
+        Expr::In(inner, list, negated) => {
+            format!("{} {}IN ({})", operand(inner), not(*negated), join(list, ", "))
         }
-        Expr::InSubquery(it, _, negated) => format!("{} {}IN (query)", operand(it), not(*negated)),
+        Expr::InSubquery(inner, _, negated) => format!("{} {}IN (SubPlan)", operand(inner), not(*negated)),
         Expr::Like(it, op) => {
             format!("{} {}LIKE {}", operand(&it.0), not(op.negated), operand(&it.1))
         }
         Expr::Case(..) => "CASE".to_string(),
-        Expr::Cast(it, kind) => format!("{}::{}", operand(it), kind.name()),
-        Expr::Coerce(it, _) => operand(it),
+        Expr::Cast(inner, kind) => format!("{}::{}", operand(inner), kind.name()),
+        Expr::Coerce(inner, _) => operand(inner),
         Expr::Call(function, args) => format!("{}({})", function.name(), join(args, ", ")),
-        Expr::ScalarSubquery(_) => "(query)".to_string(),
-        Expr::Exists(_) => "EXISTS (query)".to_string(),
+        Expr::ScalarSubquery(_) => "(SubPlan)".to_string(),
+        Expr::Exists(_) => "EXISTS (SubPlan)".to_string(),
     };
 }

@@ -8,8 +8,7 @@ use crate::value::{Type, Value};
 use alloc::boxed::Box;
 use alloc::vec::Vec;
 
-/// An expression, generic over column references `C` and subqueries `Q`. A trailing `bool` means
-/// negated.
+/// An expression, generic over column references `C` and subqueries `Q`.
 #[derive(Clone, Debug, PartialEq)]
 pub enum Expr<C, Q> {
     Literal(Value),
@@ -23,15 +22,16 @@ pub enum Expr<C, Q> {
     Negate(Box<Self>),
     BitNot(Box<Self>),
     IsNull(Box<Self>, bool),
-    /// `IS TRUE` or `IS FALSE`: operand, expected value, negated.
+    /// `IS [NOT] TRUE` or `IS [NOT] FALSE`.
     IsTruth(Box<Self>, bool, bool),
     IsDistinct(Box<(Self, Self)>, bool),
+    /// The operands are the tested value, the lower bound and the upper bound.
     Between(Box<(Self, Self, Self)>, bool),
     In(Box<Self>, Vec<Self>, bool),
     InSubquery(Box<Self>, Q, bool),
     /// `[NOT]` LIKE: text, pattern, escape.
     Like(Box<(Self, Self, Option<Self>)>, LikeOptions),
-    /// CASE: operand, pairs of WHEN and THEN, ELSE.
+    /// CASE. Each arm is a (WHEN, THEN) pair.
     Case(Option<Box<Self>>, Vec<(Self, Self)>, Option<Box<Self>>),
     Cast(Box<Self>, Type),
     /// SQLite: applies type affinity before a comparison. PostgreSQL: checks that each step of an
@@ -47,7 +47,7 @@ pub trait ExprRewriter<C, Q, C2, Q2> {
     fn column(&mut self, column: &C) -> SqlResult<Expr<C2, Q2>>;
     fn query(&mut self, query: &Q) -> SqlResult<Q2>;
     /// Called before descending; `Some` replaces the whole subtree.
-    fn replace_subtree(&mut self, _part: &Expr<C, Q>) -> Option<Expr<C2, Q2>> {
+    fn replace_subtree(&mut self, _expr: &Expr<C, Q>) -> Option<Expr<C2, Q2>> {
         None
     }
 }
@@ -61,8 +61,8 @@ impl<C, Q> Expr<C, Q> {
             return Ok(replacement);
         }
         let pair =
-            |it: &(Self, Self), rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| -> SqlResult<_> {
-                Ok((it.0.rewrite(rewriter)?, it.1.rewrite(rewriter)?))
+            |exprs: &(Self, Self), rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| -> SqlResult<_> {
+                Ok((exprs.0.rewrite(rewriter)?, exprs.1.rewrite(rewriter)?))
             };
         let boxed = |it: &Self, rewriter: &mut dyn ExprRewriter<C, Q, C2, Q2>| {
             it.rewrite(rewriter).map(Box::new)
@@ -78,12 +78,12 @@ impl<C, Q> Expr<C, Q> {
             Self::Compare(op, operands) => Expr::Compare(*op, pair(operands, rewriter)?.into()),
             Self::And(parts) => Expr::And(rewrite_all(parts, rewriter)?),
             Self::Or(parts) => Expr::Or(rewrite_all(parts, rewriter)?),
-            Self::Not(it) => Expr::Not(boxed(it, rewriter)?),
-            Self::Negate(it) => Expr::Negate(boxed(it, rewriter)?),
-            Self::BitNot(it) => Expr::BitNot(boxed(it, rewriter)?),
-            Self::IsNull(it, negated) => Expr::IsNull(boxed(it, rewriter)?, *negated),
-            Self::IsTruth(it, truth, negated) => {
-                Expr::IsTruth(boxed(it, rewriter)?, *truth, *negated)
+            Self::Not(operand) => Expr::Not(boxed(operand, rewriter)?),
+            Self::Negate(operand) => Expr::Negate(boxed(operand, rewriter)?),
+            Self::BitNot(operand) => Expr::BitNot(boxed(operand, rewriter)?),
+            Self::IsNull(operand, negated) => Expr::IsNull(boxed(operand, rewriter)?, *negated),
+            Self::IsTruth(operand, truth, negated) => {
+                Expr::IsTruth(boxed(operand, rewriter)?, *truth, *negated)
             }
             Self::IsDistinct(operands, negated) => {
                 Expr::IsDistinct(pair(operands, rewriter)?.into(), *negated)
@@ -96,11 +96,11 @@ impl<C, Q> Expr<C, Q> {
                 );
                 Expr::Between(operands.into(), *negated)
             }
-            Self::In(it, list, negated) => {
-                Expr::In(boxed(it, rewriter)?, rewrite_all(list, rewriter)?, *negated)
+            Self::In(operand, list, negated) => {
+                Expr::In(boxed(operand, rewriter)?, rewrite_all(list, rewriter)?, *negated)
             }
-            Self::InSubquery(it, query, negated) => {
-                Expr::InSubquery(boxed(it, rewriter)?, rewriter.query(query)?, *negated)
+            Self::InSubquery(operand, query, negated) => {
+                Expr::InSubquery(boxed(operand, rewriter)?, rewriter.query(query)?, *negated)
             }
             Self::Like(operands, op) => {
                 let escape = operands.2.as_ref().map(|it| it.rewrite(rewriter)).transpose()?;
@@ -115,8 +115,8 @@ impl<C, Q> Expr<C, Q> {
                 let otherwise = otherwise.as_ref().map(|it| boxed(it, rewriter)).transpose()?;
                 Expr::Case(operand, arms, otherwise)
             }
-            Self::Cast(it, kind) => Expr::Cast(boxed(it, rewriter)?, *kind),
-            Self::Coerce(it, kind) => Expr::Coerce(boxed(it, rewriter)?, *kind),
+            Self::Cast(operand, kind) => Expr::Cast(boxed(operand, rewriter)?, *kind),
+            Self::Coerce(operand, kind) => Expr::Coerce(boxed(operand, rewriter)?, *kind),
             Self::Call(function, args) => Expr::Call(*function, rewrite_all(args, rewriter)?),
             Self::ScalarSubquery(query) => Expr::ScalarSubquery(rewriter.query(query)?),
             Self::Exists(query) => Expr::Exists(rewriter.query(query)?),
@@ -138,16 +138,16 @@ impl<C, Q> Expr<C, Q> {
             Self::And(parts) | Self::Or(parts) | Self::Call(_, parts) => {
                 parts.iter().for_each(visit);
             }
-            Self::Not(it) | Self::Negate(it) | Self::BitNot(it) => visit(it),
-            Self::IsNull(it, _) | Self::IsTruth(it, ..) => visit(it),
-            Self::Cast(it, _) | Self::Coerce(it, _) | Self::InSubquery(it, ..) => visit(it),
+            Self::Not(operand) | Self::Negate(operand) | Self::BitNot(operand) => visit(operand),
+            Self::IsNull(operand, _) | Self::IsTruth(operand, ..) => visit(operand),
+            Self::Cast(operand, _) | Self::Coerce(operand, _) | Self::InSubquery(operand, ..) => visit(operand),
             Self::Between(operands, _) => {
                 visit(&operands.0);
                 visit(&operands.1);
                 visit(&operands.2);
             }
-            Self::In(it, list, _) => {
-                visit(it);
+            Self::In(operand, list, _) => {
+                visit(operand);
                 list.iter().for_each(visit);
             }
             Self::Like(operands, _) => {

@@ -2,6 +2,24 @@
 
 use crate::dialect::Dialect;
 
+/// The dialects that provide a function.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Dialects {
+    All,
+    Sqlite,
+    Postgres,
+}
+
+impl Dialects {
+    fn contains(self, dialect: Dialect) -> bool {
+        match self {
+            Self::All => true,
+            Self::Sqlite => dialect.is_sqlite(),
+            Self::Postgres => !dialect.is_sqlite(),
+        }
+    }
+}
+
 /// A scalar function.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Function {
@@ -40,44 +58,44 @@ pub enum Function {
     Zipf,
 }
 
-/// Name, function, in SQLite, in PostgreSQL, minimum and maximum arity.
-const FUNCTIONS: [(&str, Function, bool, bool, usize, usize); 36] = [
-    ("abs", Function::Abs, true, true, 1, 1),
-    ("coalesce", Function::Coalesce, true, true, 1, usize::MAX),
-    ("ifnull", Function::Coalesce, true, false, 2, 2),
-    ("nullif", Function::NullIf, true, true, 2, 2),
-    ("length", Function::Length, true, true, 1, 1),
-    ("char_length", Function::Length, false, true, 1, 1),
-    ("lower", Function::Lower, true, true, 1, 1),
-    ("upper", Function::Upper, true, true, 1, 1),
-    ("substr", Function::Substr, true, true, 2, 3),
-    ("substring", Function::Substr, true, true, 2, 3),
-    ("trim", Function::Trim, true, true, 1, 2),
-    ("btrim", Function::Trim, false, true, 1, 2),
-    ("ltrim", Function::TrimLeft, true, true, 1, 2),
-    ("rtrim", Function::TrimRight, true, true, 1, 2),
-    ("replace", Function::Replace, true, true, 3, 3),
-    ("round", Function::Round, true, true, 1, 2),
-    ("least", Function::Least, false, true, 1, usize::MAX),
-    ("greatest", Function::Greatest, false, true, 1, usize::MAX),
-    ("min", Function::Least, true, false, 2, usize::MAX),
-    ("max", Function::Greatest, true, false, 2, usize::MAX),
-    ("sign", Function::Sign, true, true, 1, 1),
-    ("mod", Function::Mod, true, true, 2, 2),
-    ("strpos", Function::Position, false, true, 2, 2),
-    ("instr", Function::Position, true, false, 2, 2),
-    ("concat", Function::Concat, true, true, 1, usize::MAX),
-    ("typeof", Function::TypeOf, true, false, 1, 1),
-    ("floor", Function::Floor, true, true, 1, 1),
-    ("ceil", Function::Ceil, true, true, 1, 1),
-    ("ceiling", Function::Ceil, true, true, 1, 1),
-    ("trunc", Function::Trunc, true, true, 1, 2),
-    ("extract", Function::Extract, false, true, 2, 2),
-    ("date_part", Function::DatePart, false, true, 2, 2),
-    ("date_trunc", Function::DateTrunc, false, true, 2, 2),
-    ("uniform", Function::Uniform, true, true, 3, 3),
-    ("zipf", Function::Zipf, true, true, 3, 3),
-    ("make_date", Function::MakeDate, false, true, 3, 3),
+/// Name, function, dialects, minimum and maximum arity.
+const FUNCTIONS: [(&str, Function, Dialects, usize, usize); 36] = [
+    ("abs", Function::Abs, Dialects::All, 1, 1),
+    ("coalesce", Function::Coalesce, Dialects::All, 1, usize::MAX),
+    ("ifnull", Function::Coalesce, Dialects::Sqlite, 2, 2),
+    ("nullif", Function::NullIf, Dialects::All, 2, 2),
+    ("length", Function::Length, Dialects::All, 1, 1),
+    ("char_length", Function::Length, Dialects::Postgres, 1, 1),
+    ("lower", Function::Lower, Dialects::All, 1, 1),
+    ("upper", Function::Upper, Dialects::All, 1, 1),
+    ("substr", Function::Substr, Dialects::All, 2, 3),
+    ("substring", Function::Substr, Dialects::All, 2, 3),
+    ("trim", Function::Trim, Dialects::All, 1, 2),
+    ("btrim", Function::Trim, Dialects::Postgres, 1, 2),
+    ("ltrim", Function::TrimLeft, Dialects::All, 1, 2),
+    ("rtrim", Function::TrimRight, Dialects::All, 1, 2),
+    ("replace", Function::Replace, Dialects::All, 3, 3),
+    ("round", Function::Round, Dialects::All, 1, 2),
+    ("least", Function::Least, Dialects::Postgres, 1, usize::MAX),
+    ("greatest", Function::Greatest, Dialects::Postgres, 1, usize::MAX),
+    ("min", Function::Least, Dialects::Sqlite, 2, usize::MAX),
+    ("max", Function::Greatest, Dialects::Sqlite, 2, usize::MAX),
+    ("sign", Function::Sign, Dialects::All, 1, 1),
+    ("mod", Function::Mod, Dialects::All, 2, 2),
+    ("strpos", Function::Position, Dialects::Postgres, 2, 2),
+    ("instr", Function::Position, Dialects::Sqlite, 2, 2),
+    ("concat", Function::Concat, Dialects::All, 1, usize::MAX),
+    ("typeof", Function::TypeOf, Dialects::Sqlite, 1, 1),
+    ("floor", Function::Floor, Dialects::All, 1, 1),
+    ("ceil", Function::Ceil, Dialects::All, 1, 1),
+    ("ceiling", Function::Ceil, Dialects::All, 1, 1),
+    ("trunc", Function::Trunc, Dialects::All, 1, 2),
+    ("extract", Function::Extract, Dialects::Postgres, 2, 2),
+    ("date_part", Function::DatePart, Dialects::Postgres, 2, 2),
+    ("date_trunc", Function::DateTrunc, Dialects::Postgres, 2, 2),
+    ("uniform", Function::Uniform, Dialects::All, 3, 3),
+    ("zipf", Function::Zipf, Dialects::All, 3, 3),
+    ("make_date", Function::MakeDate, Dialects::Postgres, 3, 3),
 ];
 
 impl Function {
@@ -88,23 +106,23 @@ impl Function {
         arg_count: usize,
         dialect: Dialect,
     ) -> Option<(Self, usize, usize)> {
-        let candidates = FUNCTIONS.iter().filter(|it| it.0 == name);
-        let mut candidates = candidates.filter(|it| if dialect.is_sqlite() { it.2 } else { it.3 });
-        let first = candidates.next()?;
-        // min and max with one value are aggregates.
+        let &(_, function, _, min_args, max_args) = FUNCTIONS
+            .iter()
+            .find(|(candidate, _, dialects, ..)| *candidate == name && dialects.contains(dialect))?;
+        // With a single argument, `min` and `max` are aggregates.
         let is_aggregate = matches!(name, "min" | "max") && arg_count < 2;
-        (!is_aggregate).then_some((first.1, first.4, first.5))
+        (!is_aggregate).then_some((function, min_args, max_args))
     }
 
     /// Names of all scalar, aggregate and window functions.
     pub fn names() -> impl Iterator<Item = &'static str> {
-        let windows = WINDOWS.iter().map(|it| it.0);
-        FUNCTIONS.iter().map(|it| it.0).chain(AGGREGATES.iter().map(|it| it.0)).chain(windows)
+        let windows = WINDOWS.iter().map(|(name, ..)| *name);
+        FUNCTIONS.iter().map(|(name, ..)| *name).chain(AGGREGATES.iter().map(|(name, ..)| *name)).chain(windows)
     }
 
     #[must_use]
     pub fn name(self) -> &'static str {
-        FUNCTIONS.iter().find(|it| it.1 == self).map_or("", |it| it.0)
+        FUNCTIONS.iter().find(|(_, function, ..)| *function == self).map_or("", |(name, ..)| name)
     }
 }
 
@@ -169,44 +187,43 @@ impl WindowFunction {
     /// Returns the function with its minimum and maximum arity.
     #[must_use]
     pub fn from_name(name: &str) -> Option<(Self, usize, usize)> {
-        WINDOWS.iter().find(|it| it.0 == name).map(|it| (it.1, it.2, it.3))
+        let &(_, function, min_args, max_args) = WINDOWS.iter().find(|(candidate, ..)| *candidate == name)?;
+        Some((function, min_args, max_args))
     }
 }
 
-/// Name, aggregate, in SQLite, in PostgreSQL.
-const AGGREGATES: [(&str, Aggregate, bool, bool); 18] = [
-    ("count", Aggregate::Count, true, true),
-    ("sum", Aggregate::Sum, true, true),
-    ("total", Aggregate::Total, true, false),
-    ("avg", Aggregate::Avg, true, true),
-    ("min", Aggregate::Min, true, true),
-    ("max", Aggregate::Max, true, true),
-    ("group_concat", Aggregate::StringAgg, true, false),
-    ("string_agg", Aggregate::StringAgg, true, true),
-    ("bool_and", Aggregate::BoolAnd, false, true),
-    ("every", Aggregate::BoolAnd, false, true),
-    ("bool_or", Aggregate::BoolOr, false, true),
-    ("approx_count_distinct", Aggregate::ApproxDistinct, true, true),
-    ("stddev", Aggregate::Variance { sample: true, stddev: true }, false, true),
-    ("stddev_samp", Aggregate::Variance { sample: true, stddev: true }, false, true),
-    ("stddev_pop", Aggregate::Variance { sample: false, stddev: true }, false, true),
-    ("variance", Aggregate::Variance { sample: true, stddev: false }, false, true),
-    ("var_samp", Aggregate::Variance { sample: true, stddev: false }, false, true),
-    ("var_pop", Aggregate::Variance { sample: false, stddev: false }, false, true),
+/// Name, aggregate, dialects.
+const AGGREGATES: [(&str, Aggregate, Dialects); 18] = [
+    ("count", Aggregate::Count, Dialects::All),
+    ("sum", Aggregate::Sum, Dialects::All),
+    ("total", Aggregate::Total, Dialects::Sqlite),
+    ("avg", Aggregate::Avg, Dialects::All),
+    ("min", Aggregate::Min, Dialects::All),
+    ("max", Aggregate::Max, Dialects::All),
+    ("group_concat", Aggregate::StringAgg, Dialects::Sqlite),
+    ("string_agg", Aggregate::StringAgg, Dialects::All),
+    ("bool_and", Aggregate::BoolAnd, Dialects::Postgres),
+    ("every", Aggregate::BoolAnd, Dialects::Postgres),
+    ("bool_or", Aggregate::BoolOr, Dialects::Postgres),
+    ("approx_count_distinct", Aggregate::ApproxDistinct, Dialects::All),
+    ("stddev", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
+    ("stddev_samp", Aggregate::Variance { sample: true, stddev: true }, Dialects::Postgres),
+    ("stddev_pop", Aggregate::Variance { sample: false, stddev: true }, Dialects::Postgres),
+    ("variance", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
+    ("var_samp", Aggregate::Variance { sample: true, stddev: false }, Dialects::Postgres),
+    ("var_pop", Aggregate::Variance { sample: false, stddev: false }, Dialects::Postgres),
 ];
 
 impl Aggregate {
     #[must_use]
     pub fn from_name(name: &str, dialect: Dialect) -> Option<Self> {
-        let in_dialect =
-            |it: &&(&str, Self, bool, bool)| if dialect.is_sqlite() { it.2 } else { it.3 };
-        AGGREGATES.iter().filter(|it| it.0 == name).find(in_dialect).map(|it| it.1)
+        AGGREGATES.iter().find(|(candidate, _, dialects)| *candidate == name && dialects.contains(dialect)).map(|(_, function, _)| *function)
     }
 
     #[must_use]
     pub fn name(self) -> &'static str {
         let canonical = if self == Self::BigIntSum { Self::Sum } else { self };
-        AGGREGATES.iter().find(|it| it.1 == canonical).map_or("first", |it| it.0)
+        AGGREGATES.iter().find(|(_, function, _)| *function == canonical).map_or("first", |(name, ..)| name)
     }
 
     /// Whether partial states computed on shards can be merged.

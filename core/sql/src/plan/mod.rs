@@ -49,7 +49,6 @@ pub enum LogicalOp {
     /// `generate_series`: start, stop, step.
     Series(Box<[PlanExpr; 3]>),
     Sort(Box<LogicalPlan>, Vec<SortKey>),
-    /// Input, offset, count.
     Limit(Box<LogicalPlan>, u64, Option<u64>),
     Distinct(Box<LogicalPlan>),
     DistinctOn(Box<LogicalPlan>, Vec<ColumnId>),
@@ -74,7 +73,6 @@ pub struct RecursiveCte {
     pub id: u32,
     /// The non-recursive term.
     pub base: LogicalPlan,
-    /// The recursive term.
     pub next: LogicalPlan,
     pub union_all: bool,
     /// Pushed-down limit that ends iteration early.

@@ -30,7 +30,7 @@ impl SchemaImporter {
         let Some(index) = self.draft_index(&path) else {
             // Dumps also use ALTER TABLE … OWNER for views and sequences.
             if !reader.at(&["owner"]) {
-                self.warn(line, &path.name, "ALTER TABLE for a table that is not there");
+                self.warn(line, &path.name, "ALTER TABLE skipped: table does not exist");
             }
             return;
         };
@@ -77,7 +77,7 @@ impl SchemaImporter {
             reader.eat(&["column"]);
             let name = reader.name().unwrap_or_default();
             let Some(column) = draft.columns.iter_mut().find(|it| it.name == name) else {
-                self.warn(line, &format!("{}.{name}", draft.name), "there is no such column");
+                self.warn(line, &format!("{}.{name}", draft.name), "column does not exist");
                 return;
             };
             if reader.eat(&["set", "default"]) {
@@ -91,14 +91,14 @@ impl SchemaImporter {
             } else if reader.eat(&["add"]) && self.eat_identity(&mut reader) {
                 column.is_identity = true;
             } else if reader.eat(&["type"]) || reader.eat(&["set", "data", "type"]) {
-                self.warn(line, &format!("{}.{name}", draft.name), "it keeps the type that it had");
+                self.warn(line, &format!("{}.{name}", draft.name), "ALTER COLUMN TYPE is not supported; the original type is kept");
             }
         } else if !start.at(&["owner"]) && !start.at(&["auto_increment"]) {
             let keywords = start.tokens.iter().take(3).map(|it| it.text.to_uppercase());
             let keywords: alloc::vec::Vec<String> = keywords.collect();
             let changes_columns = start.at(&["drop"]) || start.at(&["rename"]);
             let reason = if changes_columns {
-                "a pasted table stays as it was defined"
+                "DROP and RENAME are not supported; the original definition is kept"
             } else {
                 IGNORED_REASON
             };

@@ -65,6 +65,7 @@ pub(super) struct IndexDraft {
     pub(super) line: u32,
 }
 
+/// How a table is sharded. Except in `Native`, the string is the shard key column.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) enum TableDistribution {
     #[default]
@@ -84,7 +85,7 @@ pub(super) enum TableDistribution {
 
 #[derive(Clone, Debug)]
 pub(super) enum PartitionBound {
-    /// Lower and upper bound; `None` is unbounded.
+    /// `None` is unbounded.
     Range(Option<Vec<Token>>, Option<Vec<Token>>),
     List(Vec<Vec<Token>>),
     Hash,

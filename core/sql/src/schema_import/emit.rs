@@ -3,7 +3,7 @@
 
 use super::draft::{ColumnDraft, ForeignKeyDraft, PartitionBound, TableDistribution, TableDraft};
 use super::expression::{identifier, identifier_list, strip_parens};
-use super::{ImportedSchema, SchemaImporter};
+use super::{DeferredStatement, ImportedSchema, SchemaImporter};
 use crate::value::Type;
 use crate::{Cluster, Dialect, Settings, Value};
 use alloc::format;
@@ -13,6 +13,7 @@ use alloc::vec::Vec;
 /// A constraint that is dropped with a warning if the engine rejects it.
 struct OptionalConstraint {
     sql: String,
+    /// Names the constraint in warnings.
     object: String,
     line: u32,
 }
@@ -29,7 +30,7 @@ impl SchemaImporter {
                 imported.max_partitions.max(self.drafts[position].partitions.len());
             imported.sql += &text;
         }
-        for (_, line, tokens) in core::mem::take(&mut self.deferred) {
+        for DeferredStatement { line, tokens, .. } in core::mem::take(&mut self.deferred) {
             let (object, text) = self.emit_deferred(&tokens);
             // Validate queries with EXPLAIN instead of running them.
             let probe =
@@ -88,11 +89,11 @@ impl SchemaImporter {
             let other = self.draft_index(&foreign_key.table).filter(|it| *it != position);
             let tables = &cluster.gateway().catalog().tables;
             if other.is_some_and(|it| !tables.contains_key(&self.drafts[it].name)) {
-                let object = format!("a foreign key of {}", draft.name);
+                let object = format!("foreign key on {}", draft.name);
                 self.warn(
                     foreign_key.line,
                     &object,
-                    "tables that name each other cannot both come first",
+                    "skipped: circular reference, or the referenced table was not imported",
                 );
                 continue;
             }
@@ -101,9 +102,9 @@ impl SchemaImporter {
         let shard_by = self.emit_shard_by(&draft);
         let quoted_name = identifier(&draft.name);
         let text = |constraints: &[OptionalConstraint], shard_by: &str| {
-            let all = lines.iter().chain(constraints.iter().map(|it| &it.sql));
-            let all: Vec<&str> = all.map(String::as_str).collect();
-            format!("create table {quoted_name} (\n  {}\n){shard_by};\n", all.join(",\n  "))
+            let elements = lines.iter().chain(constraints.iter().map(|it| &it.sql));
+            let elements: Vec<&str> = elements.map(String::as_str).collect();
+            format!("create table {quoted_name} (\n  {}\n){shard_by};\n", elements.join(",\n  "))
         };
         let mut sql = text(&constraints, &shard_by);
         let mut result = cluster.run(&sql);
@@ -124,7 +125,7 @@ impl SchemaImporter {
             self.warn(
                 draft.line,
                 &draft.name,
-                &format!("how it is spread is left out: {}", error.message),
+                &format!("SHARD BY skipped: {}", error.message),
             );
             sql = text(&constraints, "");
             result = cluster.run(&sql);
@@ -187,7 +188,7 @@ impl SchemaImporter {
             match Cluster::new(Settings::default()).run(&probe) {
                 Ok(_) => sql += &format!(" default {default}"),
                 Err(error) => {
-                    let reason = format!("its DEFAULT is left out: {}", error.message);
+                    let reason = format!("DEFAULT skipped: {}", error.message);
                     self.warn(column.line, &object, &reason);
                 }
             }
@@ -201,22 +202,22 @@ impl SchemaImporter {
     }
 
     fn emit_checks(&self, draft: &TableDraft) -> Vec<OptionalConstraint> {
-        let object = || format!("a CHECK of {}", draft.name);
+        let object = || format!("check constraint on {}", draft.name);
         let declared = draft.checks.iter().map(|(check, line)| OptionalConstraint {
             sql: format!("check ({})", self.translate(strip_parens(check))),
             object: object(),
             line: *line,
         });
         let values =
-            draft.columns.iter().filter(|it| !it.data_type.enum_values.is_empty()).map(|it| {
-                let values = it
+            draft.columns.iter().filter(|it| !it.data_type.enum_values.is_empty()).map(|column| {
+                let values = column
                     .data_type
                     .enum_values
                     .iter()
                     .map(|it| format!("'{}'", it.replace('\'', "''")));
                 let values: Vec<String> = values.collect();
-                let sql = format!("check ({} in ({}))", identifier(&it.name), values.join(", "));
-                OptionalConstraint { sql, object: object(), line: it.line }
+                let sql = format!("check ({} in ({}))", identifier(&column.name), values.join(", "));
+                OptionalConstraint { sql, object: object(), line: column.line }
             });
         declared.chain(values).collect()
     }
@@ -239,7 +240,7 @@ impl SchemaImporter {
             identifier(table),
             foreign_key.actions
         );
-        let object = format!("a foreign key of {}", draft.name);
+        let object = format!("foreign key on {}", draft.name);
         OptionalConstraint { sql, object, line: foreign_key.line }
     }
 
@@ -262,7 +263,8 @@ impl SchemaImporter {
                         product.keyword()
                     );
                 }
-                let reason = "its key has another hash here: rows lie on other shards than there";
+                let reason = "the source's hash function is not supported for this key type; row \
+                 placement will differ";
                 self.warn(draft.line, &draft.name, reason);
                 format!(" shard by hash ({})", identifier(column))
             }
@@ -290,7 +292,7 @@ impl SchemaImporter {
     }
 
     fn fall_back_to_hash(&mut self, draft: &TableDraft, column: &str) -> String {
-        let reason = "nothing says where its pieces begin, so it is spread by HASH";
+        let reason = "no partition bounds found; using hash sharding";
         self.warn(draft.line, &draft.name, reason);
         format!(" shard by hash ({})", identifier(column))
     }
@@ -301,16 +303,17 @@ impl SchemaImporter {
         let Some(column) = draft.columns.iter().find(|it| it.name == column) else {
             return Vec::new();
         };
-        let (mut lows, mut highs, mut is_unbounded) = (Vec::new(), Vec::new(), (false, false));
+        let (mut lows, mut highs) = (Vec::new(), Vec::new());
+        let (mut unbounded_below, mut unbounded_above) = (false, false);
         for partition in &draft.partitions {
             match partition {
                 PartitionBound::Range(low, high) => {
-                    is_unbounded.0 |= low.is_none();
-                    is_unbounded.1 |= high.is_none();
+                    unbounded_below |= low.is_none();
+                    unbounded_above |= high.is_none();
                     lows.extend(low.as_ref().map(|it| self.translate_default(it)));
                     highs.extend(high.as_ref().map(|it| self.translate_default(it)));
                 }
-                PartitionBound::Default => is_unbounded = (true, true),
+                PartitionBound::Default => (unbounded_below, unbounded_above) = (true, true),
                 PartitionBound::List(_) | PartitionBound::Hash => {}
             }
         }
@@ -320,6 +323,7 @@ impl SchemaImporter {
             .enumerate()
             .map(|(position, it)| format!("({position}, {it}::{})", column.data_type.name));
         let rows: Vec<String> = rows.collect();
+        // Let the engine sort and deduplicate the bounds as values of the column's type.
         let sort = format!(
             "select min(i), b from (values {}) as v (i, b) group by b order by b",
             rows.join(", ")
@@ -331,10 +335,10 @@ impl SchemaImporter {
             _ => None,
         };
         let mut bounds: Vec<String> = rows.iter().filter_map(bound_of).collect();
-        if !is_unbounded.0 && !bounds.is_empty() {
+        if !unbounded_below && !bounds.is_empty() {
             bounds.remove(0);
         }
-        if !is_unbounded.1 {
+        if !unbounded_above {
             bounds.pop();
         }
         bounds

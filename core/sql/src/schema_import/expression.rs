@@ -21,27 +21,28 @@ const SPACED_KEYWORDS: [&str; 26] = [
     "when", "where", "all",
 ];
 
+/// Bounds how many levels of parentheses are stripped.
 const MAX_UNWRAP_DEPTH: usize = 20;
 
 /// Formats an identifier, quoting it if necessary.
-pub(super) fn identifier(identifier: &str) -> String {
+pub(super) fn identifier(name: &str) -> String {
     let is_column = |statement: &Statement| {
         let Statement::Query(query) = statement else { return false };
         let QueryTerm::Select(select) = &query.first else { return false };
         let [SelectItem::Expr(expr, None)] = &*select.items else { return false };
-        matches!(&expr.kind, ExprKind::Column(None, column) if column.text == identifier)
+        matches!(&expr.kind, ExprKind::Column(None, column) if column.text == name)
     };
-    let is_simple = identifier.bytes().all(|it| it == b'_' || it.is_ascii_alphanumeric());
+    let is_simple = name.bytes().all(|it| it == b'_' || it.is_ascii_alphanumeric());
     let parsed = if is_simple {
-        parse(&format!("select {identifier}"), Dialect::Postgres)
+        parse(&format!("select {name}"), Dialect::Postgres)
     } else {
         Ok(Vec::new())
     };
     match parsed {
         Ok(statements) if statements.first().is_some_and(|it| is_column(&it.0)) => {
-            identifier.into()
+            name.into()
         }
-        _ => format!("\"{}\"", identifier.replace('"', "\"\"")),
+        _ => format!("\"{}\"", name.replace('"', "\"\"")),
     }
 }
 
@@ -135,9 +136,8 @@ impl SchemaImporter {
                 String::new()
             }
             TokenKind::Word | TokenKind::QuotedIdent => {
-                let (mut path, mut rest) = (before, before);
-                let qualified = path.qualified_name();
-                rest.next();
+                let mut lookahead = before;
+                let qualified = lookahead.qualified_name();
                 if let Some(qualified) = qualified.filter(|it| it.schema.is_some()) {
                     let is_known_schema = |it: &str| {
                         BUILTIN_SCHEMAS.contains(&it)
@@ -147,7 +147,7 @@ impl SchemaImporter {
                                 .any(|table| table.path.schema.as_deref() == Some(it))
                     };
                     if qualified.schema.as_deref().is_some_and(is_known_schema) {
-                        *reader = path;
+                        *reader = lookahead;
                         let draft = self.draft_index(&qualified).map(|i| &self.drafts[i].name);
                         return identifier(draft.unwrap_or(&qualified.name));
                     }

@@ -42,6 +42,7 @@ struct Lexer<'t> {
 
 /// Normalizes every statement terminator to `;`.
 pub(super) fn tokenize(text: &str) -> Vec<Token> {
+// Backticks indicate a MySQL dump.
     let escapes = text.contains('`');
     let mut lexer = Lexer { text, pos: 0, line: 1, tokens: Vec::new(), escapes, delimiter: ";" };
     while lexer.pos < text.len() {

@@ -44,6 +44,7 @@ pub struct ImportedSchema {
 pub struct ImportWarning {
     /// 1-based.
     pub line: u32,
+    /// The affected table, column, index or statement.
     pub object: String,
     pub reason: String,
     /// Number of further warnings with the same reason.
@@ -61,19 +62,27 @@ impl ImportWarning {
     }
 }
 
+/// A statement to run after all tables have been created.
+#[derive(Clone, Debug)]
+struct DeferredStatement {
+    /// Set for CREATE VIEW.
+    view_name: Option<QualifiedName>,
+    line: u32,
+    tokens: Vec<Token>,
+}
+
 #[derive(Clone, Debug, Default)]
 struct SchemaImporter {
     drafts: Vec<TableDraft>,
     /// From CREATE TYPE and CREATE DOMAIN.
     user_types: BTreeMap<String, MappedType>,
-    /// Statements to run after the tables exist: view name (empty for others), line, tokens.
-    deferred: Vec<(QualifiedName, u32, Vec<Token>)>,
+    deferred: Vec<DeferredStatement>,
     /// CockroachDB's regions, the primary one first.
     regions: Vec<String>,
     warnings: Vec<ImportWarning>,
 }
 
-const IGNORED_REASON: &str = "owners, rights, comments and settings have no meaning here";
+const IGNORED_REASON: &str = "ownership, privileges, comments and settings are ignored";
 
 /// First keywords of dump statements that do not affect the schema.
 const IGNORED_KEYWORDS: [&str; 12] = [
@@ -88,7 +97,7 @@ fn is_passthrough(statement: &[Token]) -> bool {
         "select" => !statement.iter().any(|it| it.text == "pg_catalog"),
         "set" => ["scatter", "join_strategy", "semi_join", "eager_aggregate", "transaction"]
             .contains(&word(1)),
-        // A dump drops what it is about to create.
+        // DROP … IF EXISTS is a dump's cleanup before CREATE, and must not run after it.
         "drop" => word(2) != "if",
         "copy" => statement.iter().any(|it| it.text == "csv"),
         "truncate" => true,
@@ -206,7 +215,7 @@ impl SchemaImporter {
         if reader.at(&["{"]) {
             self.read_vschema(statement);
         } else if self.must_keep_order(statement) {
-            self.deferred.push((QualifiedName::default(), line, statement.into()));
+            self.deferred.push(DeferredStatement { view_name: None, line, tokens: statement.into() });
         } else if reader.eat(&["create"]) {
             self.create(reader, line);
         } else if reader.eat(&["alter"]) {
@@ -217,17 +226,17 @@ impl SchemaImporter {
             && !self.drop_target_exists(reader)
         {
             // Deferring this DROP would remove the newly created table.
-            self.warn(line, "DROP", "nothing is there yet");
+            self.warn(line, "DROP", "skipped: object does not exist yet");
         } else if is_passthrough(statement) {
-            self.deferred.push((QualifiedName::default(), line, statement.into()));
+            self.deferred.push(DeferredStatement { view_name: None, line, tokens: statement.into() });
         } else if reader.at(&["copy"]) {
-            self.warn(line, "COPY", "rows are not taken over, only tables");
+            self.warn(line, "COPY", "table data is not imported");
         } else {
             let word = reader.peek().map_or("", |it| it.text.as_str());
             let reason = if IGNORED_KEYWORDS.contains(&word) {
                 IGNORED_REASON
             } else {
-                "this is not known here"
+                "unrecognized statement"
             };
             self.warn(line, &word.to_uppercase(), reason);
         }
@@ -242,7 +251,7 @@ impl SchemaImporter {
         };
         self.draft_index(&path).is_some()
             || self.drafts.iter().flat_map(|it| &it.indexes).any(|it| it.name == path.name)
-            || self.deferred.iter().any(|it| creates(&it.2))
+            || self.deferred.iter().any(|it| creates(&it.tokens))
     }
 
     /// Whether DDL must keep its position instead of being folded into CREATE TABLE. True for
@@ -250,8 +259,7 @@ impl SchemaImporter {
     /// later ALTER TABLE of that table.
     fn must_keep_order(&self, statement: &[Token]) -> bool {
         let mut reader = TokenReader::new(statement);
-        // Among deferred statements, only views have a name.
-        let has_begun = || self.deferred.iter().any(|it| it.0.name.is_empty());
+        let has_begun = || self.deferred.iter().any(|it| it.view_name.is_none());
         let is_late = if reader.eat(&["create", "table"]) {
             reader.eat(&["if", "not", "exists"]);
             reader.qualified_name().is_some() && reader.at(&["as"])
@@ -259,7 +267,7 @@ impl SchemaImporter {
             if self
                 .deferred
                 .iter()
-                .any(|it| split_alter_table(&it.2).is_some_and(|it| it.0 == table))
+                .any(|it| split_alter_table(&it.tokens).is_some_and(|(name, _)| name == table))
             {
                 return true;
             }
@@ -289,7 +297,7 @@ impl SchemaImporter {
                 }
                 "view" => {
                     if prefix.contains("MATERIALIZED") {
-                        let reason = "a materialized view is a view here, always up to date";
+                        let reason = "materialized view imported as a regular view";
                         let name =
                             reader.clone().qualified_name().map_or_else(String::new, |it| it.name);
                         self.warn(line, &name, reason);
@@ -312,7 +320,7 @@ impl SchemaImporter {
                 | "cast" | "operator" | "collation" => {
                     reader.eat(&["if", "not", "exists"]);
                     let name = reader.qualified_name().map_or_else(String::new, |it| it.name);
-                    let reason = format!("there is no CREATE {}", keyword.to_uppercase());
+                    let reason = format!("CREATE {} is not supported", keyword.to_uppercase());
                     self.warn(line, &name, &reason);
                     return;
                 }
@@ -322,7 +330,7 @@ impl SchemaImporter {
                 }
             }
         }
-        self.warn(line, &prefix, "this is not known here");
+        self.warn(line, &prefix, "unrecognized statement");
     }
 
     fn create_view(&mut self, reader: TokenReader<'_>, line: u32) {
@@ -337,8 +345,8 @@ impl SchemaImporter {
         tokens.extend_from_slice(&reader.tokens[..reader.tokens.len() - rest.tokens.len()]);
         // `mysqldump` first defines each view as a placeholder view or table.
         self.drafts.retain(|it| it.path != path);
-        self.deferred.retain(|it| it.0 != path);
-        self.deferred.push((path, line, tokens));
+        self.deferred.retain(|it| it.view_name.as_ref() != Some(&path));
+        self.deferred.push(DeferredStatement { view_name: Some(path), line, tokens });
     }
 
     fn find_draft_mut(&mut self, path: &QualifiedName) -> Option<&mut TableDraft> {

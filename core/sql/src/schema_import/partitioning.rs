@@ -49,7 +49,7 @@ impl SchemaImporter {
                 self.warn(
                     line,
                     &draft.name,
-                    "no table inherits: it has the columns, but its rows are its own",
+                    "inheritance is not supported; only the parent's columns are copied",
                 );
             } else if reader.eat(&["global"]) {
                 draft.distribution = TableDistribution::Reference;
@@ -60,7 +60,7 @@ impl SchemaImporter {
                 self.warn(
                     line,
                     &draft.name,
-                    "no table lies in one region: its rows are on all shards",
+                    "REGIONAL BY TABLE is not supported; rows are distributed across all shards",
                 );
                 return;
             } else {
@@ -118,13 +118,13 @@ impl SchemaImporter {
                 _ => return,
             },
             Some(_) => {
-                let reason = "rows are spread by a column, not by what is worked out from it";
+                let reason = "partitioning by an expression is not supported";
                 self.warn(line, &draft.name, reason);
                 return;
             }
         };
         if key_exprs.len() > 1 {
-            self.warn(line, &draft.name, "of the columns of its key only the first one is taken");
+            self.warn(line, &draft.name, "only the first column of the partition key is used");
         }
         draft.distribution = match method {
             "range" => TableDistribution::Range(column),
@@ -136,7 +136,7 @@ impl SchemaImporter {
             draft.partitions = vec![PartitionBound::Hash; count.min(crate::limits::MAX_COLUMNS)];
         }
         if reader.at(&["subpartition"]) {
-            self.warn(line, &draft.name, "pieces are not cut again: SUBPARTITION is left out");
+            self.warn(line, &draft.name, "SUBPARTITION is ignored");
             reader.skip_to(&["("]);
         }
         let mut lower = None;
@@ -167,13 +167,13 @@ impl SchemaImporter {
             reader.eat(&["for", "values"]);
         }
         let Some(index) = self.draft_index(parent) else {
-            self.warn(line, &parent.name, "a piece of a table that is not there");
+            self.warn(line, &parent.name, "partition skipped: parent table does not exist");
             return;
         };
         let mut draft = core::mem::take(&mut self.drafts[index]);
         self.read_partition_bound(&mut draft, reader);
         if draft.is_partition {
-            self.warn(line, &draft.name, "pieces are not cut again");
+            self.warn(line, &draft.name, "nested partitions are ignored");
         }
         self.drafts[index] = draft;
     }
@@ -232,7 +232,7 @@ impl SchemaImporter {
         let path = TokenReader::new(&tokens).qualified_name();
         let Some(index) = path.as_ref().and_then(|it| self.draft_index(it)) else {
             let name = path.map_or_else(String::new, |it| it.name);
-            self.warn(line, &name, "a table that is not there cannot be spread");
+            self.warn(line, &name, "cannot distribute a table that does not exist");
             return true;
         };
         let name = self.drafts[index].name.clone();
@@ -242,14 +242,14 @@ impl SchemaImporter {
         };
         if named_arg("colocate_with") == Some("none") {
             let reason =
-                "tables that are spread by HASH always lie together, whatever colocate_with says";
+                "colocate_with is ignored; hash-sharded tables are always colocated";
             self.warn(line, &name, reason);
         }
         if !self.drafts[index].partitions.is_empty() && !is_reference {
             self.warn(
                 line,
                 &name,
-                "each shard has whole tables: the pieces of PARTITION BY are left out",
+                "PARTITION BY is ignored on a distributed table",
             );
         }
         let distribution = if is_reference {
@@ -262,7 +262,7 @@ impl SchemaImporter {
                 self.warn(
                     line,
                     &name,
-                    "it is spread by HASH, as nothing says which shard has what",
+                    "distribution type is not supported; using hash sharding",
                 );
             }
             match text(1) {

@@ -82,18 +82,18 @@ impl<'t> TokenReader<'t> {
 
     /// Consumes a balanced bracket pair and returns its contents.
     pub(super) fn bracketed(&mut self) -> Option<&'t [Token]> {
-        let brackets = match self.peek()? {
-            it if it.kind != TokenKind::Symbol => return None,
-            it if it.text == "(" => ("(", ")"),
-            it if it.text == "[" => ("[", "]"),
-            it if it.text == "{" => ("{", "}"),
+        let (open, close) = match self.peek()? {
+            token if token.kind != TokenKind::Symbol => return None,
+            token if token.text == "(" => ("(", ")"),
+            token if token.text == "[" => ("[", "]"),
+            token if token.text == "{" => ("{", "}"),
             _ => return None,
         };
         let mut depth = 0_u32;
         for (i, token) in self.tokens.iter().enumerate() {
-            if token.kind == TokenKind::Symbol && token.text == brackets.0 {
+            if token.kind == TokenKind::Symbol && token.text == open {
                 depth += 1;
-            } else if token.kind == TokenKind::Symbol && token.text == brackets.1 {
+            } else if token.kind == TokenKind::Symbol && token.text == close {
                 depth -= 1;
                 if depth == 0 {
                     let inner = &self.tokens[1..i];

@@ -92,7 +92,7 @@ impl SchemaImporter {
     pub(super) fn create_table(&mut self, mut reader: TokenReader<'_>, line: u32) {
         reader.eat(&["if", "not", "exists"]);
         let Some(path) = reader.qualified_name() else {
-            self.warn(line, "CREATE TABLE", "it has no name");
+            self.warn(line, "CREATE TABLE", "missing table name");
             return;
         };
         let mut draft =
@@ -106,7 +106,7 @@ impl SchemaImporter {
             return;
         }
         let Some(elements) = reader.bracketed() else {
-            self.warn(line, &draft.name, "its columns do not stand in parentheses");
+            self.warn(line, &draft.name, "expected a parenthesized column list");
             return;
         };
         for element in split_commas(elements) {
@@ -144,7 +144,7 @@ impl SchemaImporter {
                 self.read_references(draft, &mut reader, columns, line);
             }
         } else if reader.at(&["exclude", "using"]) || reader.at(&["exclude", "("]) {
-            self.warn(line, &object, "there is no EXCLUDE");
+            self.warn(line, &object, "EXCLUDE constraints are not supported");
         } else if reader.eat(&["like"]) {
             let other = reader.qualified_name().and_then(|it| self.find_draft_mut(&it).cloned());
             draft.columns.extend(other.into_iter().flat_map(|it| it.columns));
@@ -152,7 +152,7 @@ impl SchemaImporter {
             .into_iter()
             .find(|it| reader.at(&[it, "key"]) || reader.at(&[it, "index"]))
         {
-            self.warn(line, &object, &format!("there is no {} index", word.to_uppercase()));
+            self.warn(line, &object, &format!("{} indexes are not supported", word.to_uppercase()));
         } else if reader.at(&["family"]) && at_index_definition(reader) {
             // CockroachDB column families are ignored.
         } else if reader.at(&["unique"]) || reader.at(&["key"]) || reader.at(&["index"]) {
@@ -192,7 +192,7 @@ impl SchemaImporter {
                     draft.keys.push(UniqueKeyDraft { columns, primary });
                 }
             }
-            None => self.warn(line, object, "a key is made of columns, not of expressions"),
+            None => self.warn(line, object, "keys on expressions are not supported"),
         }
     }
 
@@ -215,7 +215,7 @@ impl SchemaImporter {
                 } else if reader.eat(&["set", "null"]) {
                     actions += &format!(" on {when} set null");
                 } else if reader.eat(&["set", "default"]) {
-                    let reason = "there is no SET DEFAULT: such a change is refused";
+                    let reason = "SET DEFAULT is not supported; using RESTRICT";
                     self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
                 } else if !reader.eat(&["no", "action"]) {
                     reader.eat(&["restrict"]);
@@ -224,7 +224,7 @@ impl SchemaImporter {
                 reader.next();
             } else if reader.eat(&["not", "deferrable"]) || reader.eat(&["not", "valid"]) {
             } else if reader.eat(&["deferrable"]) || reader.eat(&["initially", "deferred"]) {
-                let reason = "a foreign key is looked at with each statement, not at the end";
+                let reason = "DEFERRABLE is not supported; foreign keys are checked after each statement";
                 self.warn(line, &format!("{}.{}", draft.name, columns.join("_")), reason);
                 reader.eat(&["initially", "deferred"]);
             } else {
@@ -244,7 +244,7 @@ impl SchemaImporter {
         let line = reader.peek().map_or(draft.line, |it| it.line);
         let Some(name) = reader.name() else {
             let lexeme = reader.peek().map_or("", |it| it.text.as_str());
-            self.warn(line, &draft.name, &format!("no column begins with {lexeme}"));
+            self.warn(line, &draft.name, &format!("expected a column name, found `{lexeme}`"));
             return;
         };
         let object = format!("{}.{name}", draft.name);
@@ -280,10 +280,10 @@ impl SchemaImporter {
                 reader.skip_to(&["("]);
                 reader.bracketed();
                 reader.eat_any(&["stored", "virtual"]);
-                self.warn(line, &object, "no column is worked out from others: it is a plain one");
+                self.warn(line, &object, "generated column imported as a regular column");
             } else if reader.eat(&["on", "update"]) {
                 reader.take_until(&DEFAULT_TERMINATORS);
-                self.warn(line, &object, "there is no ON UPDATE for a column");
+                self.warn(line, &object, "ON UPDATE is not supported on columns");
             } else if reader.eat(&["comment"]) || reader.eat(&["collate"]) {
                 reader.qualified_name();
                 reader
@@ -292,7 +292,7 @@ impl SchemaImporter {
                     .and_then(|_| reader.next());
             } else if reader.eat(&["null"]) || reader.eat(&["not", "visible"]) {
             } else {
-                self.warn(line, &object, &format!("{} is not known", token.text.to_uppercase()));
+                self.warn(line, &object, &format!("unrecognized column option {}", token.text.to_uppercase()));
                 reader.next();
                 reader.take_until(&DEFAULT_TERMINATORS);
             }
@@ -319,7 +319,7 @@ impl SchemaImporter {
         reader.eat(&["only"]);
         let table = reader.qualified_name();
         let Some(position) = table.as_ref().and_then(|it| self.draft_index(it)) else {
-            self.warn(line, &name.unwrap_or_default(), "its table is not there");
+            self.warn(line, &name.unwrap_or_default(), "index skipped: table does not exist");
             return;
         };
         let mut draft = core::mem::take(&mut self.drafts[position]);
@@ -338,20 +338,20 @@ impl SchemaImporter {
         unique: bool,
         line: u32,
     ) {
-        let mut object = name.map_or_else(|| format!("an index of {}", draft.name), String::from);
+        let mut object = name.map_or_else(|| format!("index on {}", draft.name), String::from);
         if reader.eat(&["using"]) {
             let method = reader.name().unwrap_or_default();
             if !["btree", "hash"].contains(&method.as_str()) {
-                let reason = format!("there is no {} index", method.to_uppercase());
+                let reason = format!("{} indexes are not supported", method.to_uppercase());
                 self.warn(line, &object, &reason);
                 return;
             }
         }
         let Some(columns) = reader.column_list() else {
-            self.warn(line, &object, "an index is on columns, not on expressions");
+            self.warn(line, &object, "expression indexes are not supported");
             return;
         };
-        // INCLUDE is kept only for global indexes; local ones have the whole row at hand.
+        // INCLUDE is kept only for global indexes; a local index is stored with the full row.
         let included = reader.eat(&["include"]).then(|| reader.column_list()).flatten();
         let scope = reader.eat_suffix(&["global", "async"]).then_some(" global async");
         let scope = scope.or_else(|| reader.eat_suffix(&["global"]).then_some(" global"));
@@ -364,7 +364,7 @@ impl SchemaImporter {
                 filter.push(token.clone());
             }
         }
-        if object.starts_with("an index") {
+        if name.is_none() {
             object = format!("{}_{}_idx", draft.name, columns.join("_"));
         }
         draft.indexes.push(IndexDraft {

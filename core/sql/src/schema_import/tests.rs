@@ -44,7 +44,7 @@ CREATE FUNCTION public.touch() RETURNS trigger
 
 CREATE TABLE public.lines (
     "orderId" bigint NOT NULL,
-    place integer NOT NULL,
+    line_number integer NOT NULL,
     price numeric(10,2) DEFAULT 0.00 NOT NULL,
     CONSTRAINT lines_price_check CHECK ((price >= (0)::numeric))
 );
@@ -54,27 +54,27 @@ ALTER TABLE public.lines OWNER TO shop;
 CREATE TABLE public.orders (
     id bigint NOT NULL,
     state public.state DEFAULT 'new'::public.state NOT NULL,
-    way character varying(20) DEFAULT 'post'::character varying,
+    delivery character varying(20) DEFAULT 'post'::character varying,
     at timestamp with time zone DEFAULT now() NOT NULL,
     "order" integer DEFAULT '-1'::integer,
-    CONSTRAINT way_check CHECK (((way)::text = ANY ((ARRAY['post'::character varying, 'shop'::character varying])::text[])))
+    CONSTRAINT delivery_check CHECK (((delivery)::text = ANY ((ARRAY['post'::character varying, 'shop'::character varying])::text[])))
 );
 
 CREATE SEQUENCE public.orders_id_seq START WITH 1;
 ALTER TABLE ONLY public.orders ALTER COLUMN id SET DEFAULT nextval('public.orders_id_seq'::regclass);
 
-CREATE VIEW public.dear AS
+CREATE VIEW public.expensive_lines AS
  SELECT o.id, l.price
    FROM (public.orders o
      JOIN public.lines l ON ((l."orderId" = o.id)))
   WHERE (l.price > (100)::numeric);
 
 ALTER TABLE ONLY public.lines
-    ADD CONSTRAINT lines_pkey PRIMARY KEY ("orderId", place);
+    ADD CONSTRAINT lines_pkey PRIMARY KEY ("orderId", line_number);
 ALTER TABLE ONLY public.orders
     ADD CONSTRAINT orders_pkey PRIMARY KEY (id);
 CREATE INDEX orders_at ON public.orders USING btree (at DESC);
-CREATE INDEX orders_way ON public.orders USING btree (lower((way)::text));
+CREATE INDEX orders_delivery ON public.orders USING btree (lower((delivery)::text));
 CREATE TRIGGER t BEFORE UPDATE ON public.orders FOR EACH ROW EXECUTE FUNCTION public.touch();
 ALTER TABLE ONLY public.lines
     ADD CONSTRAINT lines_order FOREIGN KEY ("orderId") REFERENCES public.orders(id) ON DELETE CASCADE;
@@ -88,32 +88,32 @@ fn imports_pg_dump() {
         r#"create table orders (
   id bigserial primary key,
   state text default 'new' not null,
-  way text default 'post',
+  delivery text default 'post',
   at timestamptz default (now()) not null,
   "order" integer default '-1',
-  check ((way)::text in ('post'::text, 'shop'::text)),
+  check ((delivery)::text in ('post'::text, 'shop'::text)),
   check (state in ('new', 'paid'))
 );
 create index orders_at on orders (at);
 create table lines (
   "orderId" bigint not null,
-  place integer not null,
+  line_number integer not null,
   price numeric(10, 2) default 0.00 not null,
-  primary key ("orderId", place),
+  primary key ("orderId", line_number),
   check (price >= (0)::numeric),
   foreign key ("orderId") references orders (id) on delete cascade
 );
-create view dear as select o.id, l.price from (orders o join lines l on ((l."orderId" = o.id))) where (l.price > (100)::numeric);
+create view expensive_lines as select o.id, l.price from (orders o join lines l on ((l."orderId" = o.id))) where (l.price > (100)::numeric);
 "#
     );
     let warnings = warnings.join("\n");
     assert_contains_all(
         &warnings,
         &[
-            "line 7: SET: owners, rights, comments and settings have no meaning here",
-            "line 15: touch: there is no CREATE FUNCTION",
-            "line 51: orders_way: an index is on columns, not on expressions",
-            "line 52: t: there is no CREATE TRIGGER",
+            "line 7: SET: ownership, privileges, comments and settings are ignored",
+            "line 15: touch: CREATE FUNCTION is not supported",
+            "line 51: orders_delivery: expression indexes are not supported",
+            "line 52: t: CREATE TRIGGER is not supported",
         ],
     );
 }
@@ -155,7 +155,7 @@ fn citus_calls_determine_sharding() {
         SELECT create_distributed_table('companies', 'id');
         SELECT public.create_distributed_table('public."Ads"', 'company_id', colocate_with => 'companies');
         SELECT create_reference_table('states');
-        SELECT create_distributed_table('nothing', 'id');"#,
+        SELECT create_distributed_table('missing', 'id');"#,
     );
     assert_contains_all(
         &text,
@@ -166,7 +166,7 @@ fn citus_calls_determine_sharding() {
             "shard by reference",
         ],
     );
-    assert_eq!(warnings, ["line 7: nothing: a table that is not there cannot be spread"]);
+    assert_eq!(warnings, ["line 7: missing: cannot distribute a table that does not exist"]);
 }
 
 #[test]
@@ -178,9 +178,9 @@ DROP TABLE IF EXISTS `rental`;
 CREATE TABLE `rental` (
   `id` int unsigned NOT NULL AUTO_INCREMENT,
   `film` varchar(255) CHARACTER SET utf8mb4 COLLATE utf8mb4_bin DEFAULT 'it\\'s',
-  `kind` enum('dvd','tape') NOT NULL DEFAULT 'dvd' COMMENT 'how; it came',
+  `kind` enum('dvd','tape') NOT NULL DEFAULT 'dvd' COMMENT 'has a ; inside',
   `active` tinyint(1) NOT NULL DEFAULT '1',
-  `made` datetime(6) DEFAULT CURRENT_TIMESTAMP(6) ON UPDATE CURRENT_TIMESTAMP(6),
+  `updated_at` datetime(6) DEFAULT CURRENT_TIMESTAMP(6) ON UPDATE CURRENT_TIMESTAMP(6),
   `store` int DEFAULT NULL,
   PRIMARY KEY (`id`) USING BTREE,
   UNIQUE KEY `u` (`film`,`kind`),
@@ -220,7 +220,7 @@ create table rental (
   film text default 'it''s',
   kind text default 'dvd' not null,
   active smallint default '1' not null,
-  made timestamp,
+  updated_at timestamp,
   store integer,
   unique (film, kind),
   check (kind in ('dvd', 'tape')),
@@ -232,7 +232,7 @@ create view v as select rental.id as id from rental where rental.store = 1;
     );
     assert_contains_all(
         &warnings.join("\n"),
-        &["there is no FULLTEXT index", "there is no ON UPDATE", "t: there is no CREATE TRIGGER"],
+        &["FULLTEXT indexes are not supported", "ON UPDATE is not supported", "t: CREATE TRIGGER is not supported"],
     );
 }
 
@@ -261,7 +261,7 @@ fn cockroachdb_locality_determines_sharding() {
             "shard by list (city) in (('seattle', 'boston'))",
         ],
     );
-    assert_contains_all(&warnings.join("\n"), &["line 3: users.id: its DEFAULT is left out"]);
+    assert_contains_all(&warnings.join("\n"), &["line 3: users.id: DEFAULT skipped"]);
 }
 
 #[test]
@@ -278,7 +278,7 @@ fn vschema_determines_sharding() {
             "corder": { "column_vindexes": [ { "column": "customer_id", "name": "hash" } ] },
             "state": { "type": "reference" },
             "listed": { "column_vindexes": [ { "column": "id", "name": "hash" } ], "columns": [ { "name": "id", "type": "INT64" } ] },
-            "ghost": { "column_vindexes": [ { "column": "id", "name": "hash" } ] }
+            "undeclared": { "column_vindexes": [ { "column": "id", "name": "hash" } ] }
           }
         }"#,
     );
@@ -338,7 +338,7 @@ fn preserves_native_clauses() {
         create table c (id int primary key);
         alter table c shard by reference;
         create unique index by_e on a (e) include (id) where id > 0 global;
-        create index late on b (id) global async;",
+        create index by_id_async on b (id) global async;",
     );
     let expected = [
         ") shard by range(p) at(10, 20);",
@@ -348,7 +348,7 @@ fn preserves_native_clauses() {
         "on b (id) global async;",
     ];
     assert_contains_all(&text, &expected);
-    assert_eq!(warnings, ["line 1: citus: there is no CREATE EXTENSION"]);
+    assert_eq!(warnings, ["line 1: citus: CREATE EXTENSION is not supported"]);
 }
 
 #[test]
@@ -379,7 +379,7 @@ fn leading_drops_do_not_remove_imported_tables() {
     );
     assert_contains_all(&text, &["create index by_id", "select count(*) from a"]);
     assert!(
-        !text.contains("drop") && warnings[0].contains("nothing is there yet (1 more)"),
+        !text.contains("drop") && warnings[0].contains("object does not exist yet (1 more)"),
         "{text}{warnings:?}"
     );
 }
@@ -406,5 +406,5 @@ fn handles_late_columns_and_a_column_named_global() {
         &["where global;", "insert into a", "add column z", "select * from a"],
     );
     assert_contains_all(&text, &["add constraint k"]);
-    assert_eq!(warnings, ["line 1: x: there is no CREATE EXTENSION"]);
+    assert_eq!(warnings, ["line 1: x: CREATE EXTENSION is not supported"]);
 }

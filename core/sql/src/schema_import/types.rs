@@ -71,16 +71,16 @@ impl SchemaImporter {
         let name = path.name.as_str();
         let mut mapped = match closest_type(name) {
             Some((closest, is_lossy)) => MappedType {
-                warning: is_lossy.then(|| format!("there is no type {name}: it is {closest} here")),
+                warning: is_lossy.then(|| format!("unsupported type {name} imported as {closest}")),
                 is_serial: name.contains("serial"),
                 ..MappedType::named(closest)
             },
             None if matches!(name, "enum" | "set") => MappedType {
-                warning: (name == "set").then(|| "there is no type set: it is text here".into()),
+                warning: (name == "set").then(|| "unsupported type set imported as text".into()),
                 ..MappedType::named("text")
             },
             None => MappedType {
-                warning: Some(format!("there is no type {name}: it is text here")),
+                warning: Some(format!("unsupported type {name} imported as text")),
                 ..MappedType::named("text")
             },
         };
@@ -98,7 +98,7 @@ impl SchemaImporter {
                 mapped.name = "timestamptz".into();
             } else if reader.eat(&["with", "time", "zone"]) {
                 mapped.warning =
-                    Some("times have no zone here: those of one zone are compared".into());
+                    Some("WITH TIME ZONE is ignored for this type".into());
             } else if reader.eat(&["character", "set"])
                 || reader.eat(&["charset"])
                 || reader.eat(&["collate"])
@@ -135,7 +135,7 @@ impl SchemaImporter {
             is_array |= reader.bracketed().is_some();
         }
         if is_array {
-            let warning = format!("there are no arrays: {name}[] is text here");
+            let warning = format!("array type {name}[] imported as text");
             *mapped = MappedType { warning: Some(warning), ..MappedType::named("text") };
         }
     }
@@ -147,7 +147,7 @@ impl SchemaImporter {
         let mapped = if is_domain {
             let mapped = self.read_type(reader).unwrap_or_else(|| MappedType::named("text"));
             if reader.take_until(&[]).iter().any(|it| it.text == "check") {
-                let reason = "the CHECK of a domain is left out: it can stand in a table";
+                let reason = "domain CHECK constraint skipped; declare it on the table instead";
                 self.warn(line, &path.name, reason);
             }
             mapped
@@ -161,7 +161,7 @@ impl SchemaImporter {
             }
             MappedType { enum_values: values, ..MappedType::named("text") }
         } else {
-            let warning = format!("there is no type {}: it is text here", path.name);
+            let warning = format!("unsupported type {} imported as text", path.name);
             MappedType { warning: Some(warning), ..MappedType::named("text") }
         };
         self.user_types.insert(path.name, mapped);

@@ -11,6 +11,7 @@ use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
 
+/// Bounds the search for keyspaces in nested JSON objects.
 const MAX_KEYSPACE_DEPTH: usize = 4;
 
 fn json_members(tokens: &[Token]) -> Vec<(&str, &[Token])> {
@@ -54,8 +55,8 @@ impl SchemaImporter {
         if json_string(tokens, "sharded") == Some("false") {
             self.warn(
                 line,
-                "a keyspace",
-                "it is not sharded there, and here its tables lie on all shards",
+                "keyspace",
+                "tables of an unsharded keyspace are distributed across all shards",
             );
         }
         let vindexes = json_field(tokens, "vindexes").unwrap_or_default();
@@ -73,7 +74,7 @@ impl SchemaImporter {
         let path = QualifiedName { schema: None, name: name.to_string() };
         let index = self.draft_index(&path).or_else(|| self.draft_from_vschema(path, table, line));
         let Some(index) = index else {
-            self.warn(line, name, "no CREATE TABLE says which columns it has");
+            self.warn(line, name, "table skipped: no CREATE TABLE defines its columns");
             return;
         };
         if kind == "reference" {
@@ -115,7 +116,7 @@ impl SchemaImporter {
             }
             if position > 0 {
                 let reason =
-                    "a second vindex is left out: other columns are looked up on all shards";
+                    "secondary vindex skipped; lookups on this column query all shards";
                 self.warn(line, &format!("{name}.{column}"), reason);
                 continue;
             }
@@ -126,11 +127,11 @@ impl SchemaImporter {
                 continue;
             }
             if vindex_type.starts_with("region") {
-                let reason = "no row is bound to a region: it is spread by HASH";
+                let reason = "region vindexes are not supported; using hash sharding";
                 self.warn(line, &format!("{name}.{column}"), reason);
             } else {
                 let reason = format!(
-                    "there is no vindex {vindex_type}: rows lie on other shards than there"
+                    "vindex type {vindex_type} is not supported; row placement will differ"
                 );
                 self.warn(line, &format!("{name}.{column}"), &reason);
             }

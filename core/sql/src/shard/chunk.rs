@@ -62,6 +62,7 @@ impl Chunk {
         }
     }
 
+    /// The IDs of the first and last row.
     fn row_id_range(&self) -> (i64, i64) {
         let row_id = |row: Option<&Row>| row.map_or(0, super::store::row_id);
         (row_id(self.rows.first()), row_id(self.rows.last()))

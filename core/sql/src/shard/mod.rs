@@ -17,7 +17,7 @@ pub use read_view::{ReadView, TableReadView};
 pub use sharding::{Sharding, ShardingRule, Subpartitioning};
 pub use store::{ShardStore, TablePartition};
 pub use vendor_hash::VendorHash;
-pub use wire::{GcWatermark, RecheckRows, ShardRequest, ShardResponse, Snapshot, TxnContext};
+pub use wire::{CommitSeq, GcWatermark, TxnId, RecheckRows, ShardRequest, ShardResponse, Snapshot, TxnContext};
 
 use super::executor::PhysicalExpr;
 use alloc::vec::Vec;

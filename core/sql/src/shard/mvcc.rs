@@ -7,7 +7,8 @@
 
 use super::read_view::{Overlays, RowOverrides};
 use super::store::TablePartition;
-use super::{GcWatermark, ShardRequest, ShardResponse, ShardStore, Snapshot, TxnContext};
+use super::{GcWatermark, ShardRequest, ShardResponse, ShardStore, Snapshot, TxnContext, CommitSeq, TxnId};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::value::{Row, Value};
 use alloc::collections::BTreeMap;
@@ -15,7 +16,10 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 
 pub const INTENTS_LOST_MESSAGE: &str =
-    "a shard was restarted and has lost what the transaction had changed there";
+    "a shard was restarted and lost the transaction's uncommitted writes";
+
+/// Simulated log size of an intent, excluding its row.
+const INTENT_HEADER_BYTES: u64 = 16;
 
 /// An uncommitted row version; `row` is `None` for a deletion.
 #[derive(Clone, Debug)]
@@ -30,16 +34,16 @@ struct WriteIntent {
 /// A transaction's intents on one shard, ordered by write ID.
 #[derive(Clone, Debug)]
 pub struct ShardTxn {
-    txn_id: u64,
+    txn_id: TxnId,
     intents: Vec<WriteIntent>,
     /// Prepared intents are retained until the gateway decides.
     prepared: bool,
 }
 
-/// A row's version before `commit`; `row` is `None` if that commit inserted it.
+/// A row's version before `commit_seq`; `row` is `None` if that commit inserted it.
 #[derive(Clone, Debug)]
 struct UndoRecord {
-    commit: u64,
+    commit: CommitSeq,
     table: Rc<str>,
     row_id: i64,
     row: Option<Row>,
@@ -50,15 +54,15 @@ pub(super) struct MvccState {
     active: Vec<ShardTxn>,
     undo_log: Vec<UndoRecord>,
     /// All transactions with lower IDs have finished.
-    min_active_txn: u64,
+    min_active_txn: TxnId,
     /// Committed transactions at or above `min_active_txn`.
-    finished: Vec<u64>,
+    finished: Vec<TxnId>,
 }
 
 impl Snapshot {
     /// Whether this commit sequence number is visible.
     #[must_use]
-    pub fn sees(&self, commit: u64) -> bool {
+    pub fn sees(&self, commit: CommitSeq) -> bool {
         commit <= self.last_commit && !self.in_progress.contains(&commit)
     }
 }
@@ -72,23 +76,23 @@ impl MvccState {
         self.undo_log.retain(|undo| undo.commit > watermark.commit);
     }
 
-    fn is_finished(&self, txn_id: u64) -> bool {
+    fn is_finished(&self, txn_id: TxnId) -> bool {
         txn_id < self.min_active_txn || self.finished.contains(&txn_id)
     }
 
     /// Returns the intents of the sorted `write_ids`. Fails if a restart lost any.
     fn live_intents<'t>(
         &'t self,
-        txn_id: u64,
+        txn_id: TxnId,
         write_ids: &'t [u32],
     ) -> SqlResult<impl Iterator<Item = &'t WriteIntent>> {
         let txn = self.active.iter().find(|txn| txn.txn_id == txn_id);
         let intents = txn.map_or(&[][..], |txn| &txn.intents);
         let is_known = |write_id: &u32| {
-            intents.binary_search_by(|intents| intents.write_id.cmp(write_id)).is_ok()
+            intents.binary_search_by(|intent| intent.write_id.cmp(write_id)).is_ok()
         };
         if !write_ids.iter().all(is_known) {
-            return Err(SqlError::new(INTENTS_LOST_MESSAGE).hint("begin the transaction again"));
+            return Err(SqlError::new(SqlState::TransactionRollback, INTENTS_LOST_MESSAGE).hint("retry the transaction"));
         }
         Ok(intents.iter().filter(|it| write_ids.binary_search(&it.write_id).is_ok()))
     }
@@ -107,7 +111,7 @@ impl ShardStore {
 
     /// Returns a prepared transaction for writing to the log.
     #[must_use]
-    pub fn prepared_txn(&self, txn_id: u64) -> Option<ShardTxn> {
+    pub fn prepared_txn(&self, txn_id: TxnId) -> Option<ShardTxn> {
         self.transactions.active.iter().find(|txn| txn.txn_id == txn_id && txn.prepared).cloned()
     }
 
@@ -119,6 +123,7 @@ impl ShardStore {
         }
     }
 
+    /// Handles a transactional request and also returns the number of rows processed.
     pub(super) fn handle_in_transaction(
         &mut self,
         context: &TxnContext,
@@ -130,7 +135,7 @@ impl ShardStore {
         }
         let (mut work, transactions) = (request.rows(), &self.transactions);
         let done = if transactions.is_finished(context.transaction) {
-            Err(SqlError::new("this transaction is over"))
+            Err(SqlError::new(SqlState::NoActiveSqlTransaction, "transaction has already finished"))
         } else {
             match request {
                 ShardRequest::Run(step, inputs) => {
@@ -151,23 +156,23 @@ impl ShardStore {
                 | ShardRequest::DropTable(_)
                 | ShardRequest::InTransaction(..)
                 | ShardRequest::Prepare(..)
-                | ShardRequest::Commit(..) => Err(SqlError::new("a transaction cannot do this")),
+                | ShardRequest::Commit(..) => Err(SqlError::new(SqlState::InternalError, "request is not allowed inside a transaction")),
             }
         };
         (done.unwrap_or_else(ShardResponse::Failed), work)
     }
 
-    /// Builds a transaction's view: undo records for its snapshot (skipped if `newest`), then its
+    /// Builds a transaction's view: undo records for its snapshot (skipped if `read_latest`), then its
     /// own intents.
-    fn overlays(&self, context: &TxnContext, newest: bool) -> SqlResult<Overlays> {
+    fn overlays(&self, context: &TxnContext, read_latest: bool) -> SqlResult<Overlays> {
         let mut overrides: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
-        if !newest {
+        if !read_latest {
             let unseen = |undo: &&UndoRecord| !context.snapshot.sees(undo.commit);
             for undo in self.transactions.undo_log.iter().rev().filter(unseen) {
                 let table_overrides = overrides.entry(Rc::clone(&undo.table)).or_default();
                 table_overrides.insert(undo.row_id, undo.row.clone());
             }
-            for (table, row_ids) in context.recheck_rows.iter().flat_map(|newest| newest.iter()) {
+            for (table, row_ids) in context.recheck_rows.iter().flat_map(|rows| rows.iter()) {
                 if let Some(table_overrides) = overrides.get_mut(table) {
                     row_ids.iter().for_each(|row_id| {
                         table_overrides.remove(row_id);
@@ -216,13 +221,13 @@ impl ShardStore {
         }
         self.check_unique(context, table, &new, inserted)?;
         let transactions = &mut self.transactions;
-        let at = transactions.active.iter().position(|it| it.txn_id == context.transaction);
-        let at = at.unwrap_or_else(|| {
+        let slot = transactions.active.iter().position(|it| it.txn_id == context.transaction);
+        let slot = slot.unwrap_or_else(|| {
             let id = context.transaction;
             transactions.active.push(ShardTxn { txn_id: id, intents: Vec::new(), prepared: false });
             transactions.active.len() - 1
         });
-        let txn = &mut transactions.active[at];
+        let txn = &mut transactions.active[slot];
         // Drop rolled-back intents.
         txn.intents.retain(|intent| context.write_ids.binary_search(&intent.write_id).is_ok());
         txn.intents.append(&mut new);
@@ -268,9 +273,9 @@ impl ShardStore {
     }
 
     /// Votes to commit if all listed writes are present, and discards any others.
-    pub(super) fn prepare(&mut self, txn_id: u64, write_ids: &[u32]) -> SqlResult<()> {
+    pub(super) fn prepare(&mut self, txn_id: TxnId, write_ids: &[u32]) -> SqlResult<()> {
         if self.transactions.is_finished(txn_id) {
-            return Err(SqlError::new("this transaction is over"));
+            return Err(SqlError::new(SqlState::NoActiveSqlTransaction, "transaction has already finished"));
         }
         self.transactions.live_intents(txn_id, write_ids).map(drop)?;
         if let Some(txn) = self.transactions.active.iter_mut().find(|it| it.txn_id == txn_id) {
@@ -283,13 +288,13 @@ impl ShardStore {
     /// Applies a prepared transaction's intents. Idempotent.
     pub(super) fn commit(
         &mut self,
-        number: u64,
-        commit: u64,
+        txn_id: TxnId,
+        commit: CommitSeq,
         watermark: GcWatermark,
     ) -> SqlResult<()> {
-        let at = self.transactions.active.iter().position(|it| it.txn_id == number);
-        if let Some(at) = at.filter(|at| self.transactions.active[*at].prepared) {
-            let txn = self.transactions.active.remove(at);
+        let slot = self.transactions.active.iter().position(|it| it.txn_id == txn_id);
+        if let Some(slot) = slot.filter(|slot| self.transactions.active[*slot].prepared) {
+            let txn = self.transactions.active.remove(slot);
             let mut last: BTreeMap<Rc<str>, RowOverrides> = BTreeMap::new();
             for intent in txn.intents {
                 last.entry(intent.table).or_default().insert(intent.row_id, intent.row);
@@ -297,13 +302,13 @@ impl ShardStore {
             for (table, rows) in last.iter() {
                 let partition = self.require_partition_mut(table)?;
                 let before_images = partition.replace(rows);
-                let before_images = before_images.into_iter().map(|(number, row)| {
+                let before_images = before_images.into_iter().map(|(row_id, row)| {
                     let table = Rc::clone(table);
-                    UndoRecord { commit, table, row_id: number, row }
+                    UndoRecord { commit, table, row_id, row }
                 });
                 self.transactions.undo_log.extend(before_images);
             }
-            self.transactions.finished.push(number);
+            self.transactions.finished.push(txn_id);
         }
         self.transactions.collect_garbage(watermark);
         Ok(())
@@ -315,7 +320,7 @@ impl ShardTxn {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         let rows = self.intents.iter().map(|intent| {
-            16 + intent.row.iter().flat_map(|row| row.iter()).map(Value::size_bytes).sum::<u64>()
+            INTENT_HEADER_BYTES + intent.row.iter().flat_map(|row| row.iter()).map(Value::size_bytes).sum::<u64>()
         });
         rows.sum()
     }

@@ -125,7 +125,7 @@ impl<'s> TableReadView<'s> {
         Ok(RowFlow::Continue)
     }
 
-    /// Visits the index entries with prefix `equal` whose next column is within the inclusive
+    /// Visits the index entries with this `prefix` whose next column is within the inclusive
     /// bounds.
     pub fn scan_index(
         &self,

@@ -11,7 +11,7 @@ use shardlab_base::hash::{StableHasher, mix};
 /// A table's shard key and placement rule.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Sharding {
-    /// The columns of the shard key; of no meaning for a reference table.
+    /// Positions of the shard key columns; unused for a reference table.
     pub columns: Vec<usize>,
     pub rule: ShardingRule,
 }
@@ -117,8 +117,8 @@ impl ShardingRule {
             Self::Vendor(vendor, kind) => vendor.shard(*kind, value, shards as u64) as usize,
             Self::Ring(points) => {
                 let hash = hash_key(key);
-                let next = points.get(points.partition_point(|it| it.0 < hash));
-                next.or(points.first()).map_or(0, |it| it.1 as usize % shards)
+                let next = points.get(points.partition_point(|(token, _)| *token < hash));
+                next.or(points.first()).map_or(0, |(_, shard)| *shard as usize % shards)
             }
             Self::Range(bounds) => bounds.partition_point(|bound| **bound <= *key) % shards,
             Self::Subpartitioned(sub) => {

@@ -4,6 +4,7 @@ use super::chunk::{Chunk, ChunkCache};
 use super::mvcc::MvccState;
 use super::read_view::{Overlays, ReadView};
 use super::{ShardRequest, ShardResponse};
+use crate::SqlState;
 use crate::catalog::{Index, Table};
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
@@ -205,13 +206,16 @@ impl ShardStore {
     }
 }
 
-/// Reports progress every 256 rows. One written row costs as much as 16 read rows.
+/// Reports progress after each full batch of written rows.
 pub(super) fn report_write_progress(watch: BudgetRef, at: usize) -> SqlResult<()> {
-    if at % 256 == 255 { report_progress(watch, 256 * 16) } else { Ok(()) }
+    const BATCH_ROWS: usize = 256;
+    /// The cost of writing a row, in rows read.
+    const WRITE_COST: usize = 16;
+    if (at + 1).is_multiple_of(BATCH_ROWS) { report_progress(watch, (BATCH_ROWS * WRITE_COST) as u64) } else { Ok(()) }
 }
 
 fn unknown_table(table: &str) -> SqlError {
-    SqlError::new(format!("this shard has no table {table}"))
+    SqlError::new(SqlState::UndefinedTable, format!("relation \"{table}\" does not exist on this shard"))
 }
 
 fn index_key(index: &Index, row: &Row) -> IndexKey {
@@ -291,7 +295,7 @@ impl TablePartition {
         self.table = table;
     }
 
-    /// Returns the index entries with prefix `equal` whose next column is within the inclusive
+    /// Returns the index entries with this `prefix` whose next column is within the inclusive
     /// bounds.
     pub(super) fn index_range<'p>(
         &'p self,
@@ -301,7 +305,7 @@ impl TablePartition {
         high: Option<&'p Value>,
     ) -> SqlResult<impl Iterator<Item = (&'p IndexKey, &'p Row)> + use<'p>> {
         let Some(rows) = self.indexes.get(index) else {
-            return Err(SqlError::new(format!("{} has no index {index}", self.table.name)));
+            return Err(SqlError::new(SqlState::InternalError, format!("table \"{}\" has no index at position {index}", self.table.name)));
         };
         let from: IndexKey = equal.iter().chain(low).cloned().collect();
         Ok(rows.range(from..).take_while(move |(key, _)| {
@@ -359,8 +363,8 @@ impl TablePartition {
 
     fn insert(&mut self, row: &Row) -> SqlResult<()> {
         if self.rows.contains_key(&row_id(row)) {
-            let message = format!("there is a row {} in {} already", row_id(row), self.table.name);
-            return Err(SqlError::new(message));
+            let message = format!("duplicate key value: row ID {} already exists in table \"{}\"", row_id(row), self.table.name);
+            return Err(SqlError::new(SqlState::UniqueViolation, message));
         }
         for (at, index) in
             self.table.indexes.iter().enumerate().filter(|(_, it)| it.is_checked_locally())

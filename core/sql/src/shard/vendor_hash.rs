@@ -1,4 +1,5 @@
-//! Hash placement exactly as Citus, PostgreSQL and Vitess do it, so that skew here is the skew there.
+//! The hash sharding functions of Citus, PostgreSQL and Vitess, reproduced bit for bit so that
+//! simulated data skew matches those systems. Vitess calls such a function a vindex.
 
 use crate::dialect::Dialect;
 use crate::value::{Type, Value, cast, decode_hex};

@@ -8,6 +8,39 @@ use alloc::boxed::Box;
 use alloc::rc::Rc;
 use alloc::string::String;
 use alloc::vec::Vec;
+use core::fmt;
+
+/// Identifies a transaction. The gateway assigns IDs in increasing order, starting above zero.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct TxnId(pub u64);
+
+impl TxnId {
+    pub(crate) fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+}
+
+impl fmt::Display for TxnId {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+/// Commit sequence number: a transaction's position in commit order. Zero precedes all commits.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct CommitSeq(pub u64);
+
+impl CommitSeq {
+    pub(crate) const MAX: Self = Self(u64::MAX);
+
+    pub(crate) fn next(self) -> Self {
+        Self(self.0 + 1)
+    }
+
+    pub(crate) fn previous(self) -> Self {
+        Self(self.0 - 1)
+    }
+}
 
 #[derive(Clone, Debug)]
 pub enum ShardRequest {
@@ -22,28 +55,28 @@ pub enum ShardRequest {
     Write(String, Vec<i64>, Vec<Row>),
     /// Runs the inner request in a transaction.
     InTransaction(Rc<TxnContext>, Box<Self>),
-    /// Phase one of two-phase commit: the transaction ID and the write IDs that must be present.
-    Prepare(u64, Vec<u32>),
-    /// Phase two: the transaction ID and its commit sequence number.
-    Commit(u64, u64, GcWatermark),
+    /// Phase one of two-phase commit. The shard votes yes if it has all the listed writes.
+    Prepare(TxnId, Vec<u32>),
+    /// Phase two of two-phase commit: applies the prepared writes.
+    Commit(TxnId, CommitSeq, GcWatermark),
 }
 
 /// The set of commits visible to a reader.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Snapshot {
     /// Inclusive upper bound on visible commit sequence numbers.
-    pub last_commit: u64,
+    pub last_commit: CommitSeq,
     /// Commits that are invisible because a participant had not yet acknowledged them.
-    pub in_progress: Rc<[u64]>,
+    pub in_progress: Rc<[CommitSeq]>,
 }
 
 /// Garbage-collection watermarks for transactions and row versions.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct GcWatermark {
     /// All transactions with lower IDs have finished.
-    pub transaction: u64,
+    pub transaction: TxnId,
     /// Undo records up to and including this commit can be dropped.
-    pub commit: u64,
+    pub commit: CommitSeq,
 }
 
 /// Row IDs by table, for a READ COMMITTED recheck.
@@ -52,7 +85,7 @@ pub type RecheckRows = Option<Rc<[(Rc<str>, Vec<i64>)]>>;
 /// Transaction state sent with each read or write.
 #[derive(Clone, Debug, Default)]
 pub struct TxnContext {
-    pub transaction: u64,
+    pub transaction: TxnId,
     pub snapshot: Snapshot,
     /// The transaction's live writes on this shard; any others were rolled back.
     pub write_ids: Vec<u32>,
@@ -75,9 +108,14 @@ pub enum ShardResponse {
 const HEADER_BYTES: u64 = 32;
 
 const TXN_CONTEXT_BYTES: u64 = 36;
+const ROW_HEADER_BYTES: u64 = 4;
+/// A row ID, transaction ID or commit sequence number.
+const ID_BYTES: u64 = 8;
+const WRITE_ID_BYTES: u64 = 4;
+const COMMIT_BYTES: u64 = 32;
 
 fn row_bytes(row: &[Value]) -> u64 {
-    4 + row.iter().map(Value::size_bytes).sum::<u64>()
+    ROW_HEADER_BYTES + row.iter().map(Value::size_bytes).sum::<u64>()
 }
 
 fn bytes(rows: &[Row]) -> u64 {
@@ -103,20 +141,20 @@ impl ShardRequest {
             + match self {
                 Self::Run(_, inputs) => inputs.iter().map(|(_, it)| bytes(it.rows())).sum(),
                 Self::Probe(_, _, rows) => bytes(rows),
-                Self::Write(_, deleted, rows) => 8 * deleted.len() as u64 + bytes(rows),
+                Self::Write(_, deleted, rows) => ID_BYTES * deleted.len() as u64 + bytes(rows),
                 Self::InTransaction(context, request) => {
-                    let in_progress = 8 * context.snapshot.in_progress.len() as u64;
+                    let in_progress = ID_BYTES * context.snapshot.in_progress.len() as u64;
                     let recheck_rows = context.recheck_rows.iter().flat_map(|it| it.iter());
                     let recheck_rows: u64 =
-                        recheck_rows.map(|(_, rows)| 8 * rows.len() as u64).sum();
+                        recheck_rows.map(|(_, rows)| ID_BYTES * rows.len() as u64).sum();
                     return request.bytes()
                         + TXN_CONTEXT_BYTES
-                        + 4 * context.write_ids.len() as u64
+                        + WRITE_ID_BYTES * context.write_ids.len() as u64
                         + in_progress
                         + recheck_rows;
                 }
-                Self::Prepare(_, write_ids) => 8 + 4 * write_ids.len() as u64,
-                Self::Commit(..) => 32,
+                Self::Prepare(_, write_ids) => ID_BYTES + WRITE_ID_BYTES * write_ids.len() as u64,
+                Self::Commit(..) => COMMIT_BYTES,
                 Self::DefineTable(_) | Self::DropTable(_) => 0,
             }
     }

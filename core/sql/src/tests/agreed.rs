@@ -1,10 +1,10 @@
 //! Compares results under every sharding with those recorded from PostgreSQL.
 //!
-//! In `agreed/*.sql`, expected rows follow each statement as comments, and `!` expects an error.
-//! Without ORDER BY, rows are sorted as text. The `sql_server` suite runs the same files against a
-//! real server.
+//! In each fixture file, expected rows follow each statement as comments, and `ERROR 23505`
+//! expects an error with that SQLSTATE. Without ORDER BY, rows are sorted as text.
+//! `tests/tests/postgres_fixtures.rs` runs the same files against a real server.
 
-use super::query_rows;
+use super::try_query_rows;
 use crate::{Cluster, DefaultSharding, Settings};
 use alloc::format;
 use alloc::string::{String, ToString};
@@ -41,11 +41,8 @@ fn check(name: &str, text: &str) {
             let mut cluster =
                 Cluster::new(Settings { shards, default_sharding, ..Settings::default() });
             for (statement, expected) in &statements {
-                let mut rows = query_rows(&mut cluster, statement);
-                let is_error = rows.first().is_some_and(|it| it.starts_with("error: "));
-                if is_error && *expected == ["!"] {
-                    continue;
-                }
+                let mut rows = try_query_rows(&mut cluster, statement)
+.unwrap_or_else(|error| alloc::vec![format!("ERROR {}", error.state.code())]);
                 if !statement.to_lowercase().contains("order by") {
                     rows.sort();
                 }
@@ -58,6 +55,11 @@ fn check(name: &str, text: &str) {
         }
     }
     assert!(mismatches.is_empty(), "{name}:\n{mismatches}");
+}
+
+#[test]
+fn sqlstates() {
+    check("sqlstates", include_str!("agreed/sqlstates.sql"));
 }
 
 #[test]

@@ -12,7 +12,7 @@ fn assert_error(text: &str, fragments: &[&str]) {
     );
     let output = query_rows(&mut cluster, text).concat();
     for fragment in fragments {
-        assert!(output.contains(fragment), "{text}\n{output}\nlacks {fragment}");
+        assert!(output.contains(fragment), "{text}\n{output}\ndoes not contain: {fragment}");
     }
 }
 
@@ -26,42 +26,42 @@ fn caret_marks_error_span() {
     assert_eq!(
         output,
         [
-            "error: there is no column amuont\nline 2:        amuont\n               ^^^^^^\nhint: did you mean amount?"
+            "error: column \"amuont\" does not exist (SQLSTATE 42703)\nline 2:        amuont\n               ^^^^^^\nhint: did you mean \"amount\"?"
         ]
     );
 }
 
 #[test]
 fn errors_have_messages_and_hints() {
-    assert_error("SELCT 1", &["a statement is expected", "did you mean SELECT?"]);
+    assert_error("SELCT 1", &["expected a statement", "did you mean \"SELECT\"?"]);
     assert_error("SELECT id FORM orders", &["did you mean FROM"]);
-    assert_error("SELECT id FROM ordres", &["there is no table ordres", "did you mean orders?"]);
-    assert_error("SELECT cuont(*) FROM orders", &["did you mean count?"]);
-    assert_error("SELECT id FROM orders WHERE amount = 'five'", &["'five' is no integer"]);
+    assert_error("SELECT id FROM ordres", &["relation \"ordres\" does not exist", "did you mean \"orders\"?"]);
+    assert_error("SELECT cuont(*) FROM orders", &["did you mean \"count\"?"]);
+    assert_error("SELECT id FROM orders WHERE amount = 'five'", &["invalid input syntax for type integer: \"five\""]);
     assert_error(
         "SELECT id FROM orders WHERE status = 5",
-        &["text and integer cannot be compared"],
+        &["cannot compare text with integer"],
     );
     assert_error(
         "SELECT id FROM orders WHERE amount",
-        &["a condition is true or false, not integer"],
+        &["condition must be type boolean, not type integer"],
     );
     assert_error(
         "SELECT id, sum(amount) FROM orders",
-        &["neither in GROUP BY nor in an aggregate"],
+        &["must appear in the GROUP BY clause"],
     );
     assert_error(
         "SELECT id FROM orders WHERE sum(amount) > 5",
-        &["cannot stand in WHERE", "HAVING"],
+        &["not allowed in WHERE", "HAVING"],
     );
-    assert_error("SELECT status + 1 FROM orders", &["+ takes numbers, not text"]);
+    assert_error("SELECT status + 1 FROM orders", &["operator + does not exist for type text"]);
     assert_error("SELECT 1 / 0", &["division by zero"]);
     assert_error("SELECT 9223372036854775807 + 1", &["out of range"]);
-    assert_error("SELECT 'open", &["this text has no end"]);
+    assert_error("SELECT 'open", &["unterminated quoted string"]);
     assert_error(
         "SELECT (SELECT id FROM orders, generate_series(1, 2) UNION ALL VALUES (1), (2))",
         &["more than one row"],
     );
-    assert_error("INSERT INTO orders VALUES (1, 2, 'a', 4)", &["3 values are wanted"]);
-    assert_error("DROP VIEW orders", &["orders is a table", "DROP TABLE"]);
+    assert_error("INSERT INTO orders VALUES (1, 2, 'a', 4)", &["4 expressions for 3 target columns"]);
+    assert_error("DROP VIEW orders", &["\"orders\" is not a view", "DROP TABLE"]);
 }

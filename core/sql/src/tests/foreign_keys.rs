@@ -21,8 +21,8 @@ fn violations_are_rejected() {
         ("UPDATE orders SET customer = 9 WHERE id = 10", "orders_customer_fkey"),
         ("DELETE FROM customers", "bills_customer_fkey"),
         ("UPDATE customers SET id = 7 WHERE id = 3", "bills_customer_fkey"),
-        ("DROP TABLE customers", "name those of customers"),
-        ("CREATE TABLE t (a INT REFERENCES customers (name))", "nothing in customers is unique"),
+        ("DROP TABLE customers", "cannot drop table \"customers\""),
+        ("CREATE TABLE t (a INT REFERENCES customers (name))", "no unique constraint matching given keys"),
     ];
     for shards in [1, 3] {
         for (label, default_sharding) in DefaultSharding::ALL {
@@ -56,7 +56,7 @@ fn cascade_and_set_null() {
         &["10 21", "11 21", "12 22", "13 -"],
     );
     assert_on_all_layouts(
-        "CREATE TABLE tree (id INT PRIMARY KEY, up INT REFERENCES tree ON DELETE CASCADE);
+        "CREATE TABLE tree (id INT PRIMARY KEY, parent INT REFERENCES tree ON DELETE CASCADE);
          INSERT INTO tree VALUES (1, NULL), (2, 1), (3, 2), (4, 3), (5, 1), (6, NULL)",
         "DELETE FROM tree WHERE id = 2; SELECT id FROM tree ORDER BY id",
         &["1", "5", "6"],

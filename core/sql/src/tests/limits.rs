@@ -10,7 +10,7 @@ fn run_on_large_stack(text: &str) -> String {
     let text: String = text.into();
     let run = move || query_rows(&mut cluster(2, Dialect::Postgres), &text).concat();
     let thread = std::thread::Builder::new().stack_size(16 << 20).spawn(run);
-    thread.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| "it came down".into())
+    thread.ok().and_then(|it| it.join().ok()).unwrap_or_else(|| "the query thread panicked".into())
 }
 
 #[test]
@@ -91,7 +91,7 @@ fn view_expansion_is_limited() {
             }
         }
     }
-    assert!(last.contains("more than 512 tables"), "{last}");
+    assert!(last.contains("more than 512 table references"), "{last}");
 }
 
 #[test]
@@ -102,7 +102,7 @@ fn cross_join_hits_work_limit() {
     assert!(
         query_rows(&mut cluster, text)
             .concat()
-            .contains("stopped: this goes through more than 100000 rows")
+            .contains("exceeded the work limit of 100000 rows")
     );
 }
 
@@ -115,10 +115,10 @@ fn infinite_recursion_is_stopped() {
             Cluster::new(Settings { shards: 2, work_limit: work, ..Settings::default() });
         query_rows(&mut cluster, endless).concat()
     };
-    assert!(run_with_limit(1 << 30).contains("more than 100000 rounds"));
-    assert!(run_with_limit(1_000).contains("goes through more than 1000 rows"));
+    assert!(run_with_limit(1 << 30).contains("limit of 100000 iterations"));
+    assert!(run_with_limit(1_000).contains("exceeded the work limit of 1000 rows"));
     // The row count doubles in each iteration.
     let wide = "WITH RECURSIVE n AS (SELECT 1 AS i UNION ALL SELECT i FROM n, generate_series(1, 2)) SELECT * FROM n";
     let mut cluster = Cluster::new(Settings { work_limit: 100_000, ..Settings::default() });
-    assert!(query_rows(&mut cluster, wide).concat().contains("goes through more than 100000 rows"));
+    assert!(query_rows(&mut cluster, wide).concat().contains("exceeded the work limit of 100000 rows"));
 }

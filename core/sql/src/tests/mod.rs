@@ -22,16 +22,17 @@ fn cluster(shards: usize, dialect: Dialect) -> Cluster {
 
 /// Returns the last statement's rows as space-separated text with `-` for NULL, or the error.
 fn query_rows(cluster: &mut Cluster, text: &str) -> Vec<String> {
-    let replies = match cluster.run(text) {
-        Ok(replies) => replies,
-        Err(error) => return alloc::vec![error.render(text)],
-    };
+    try_query_rows(cluster, text).unwrap_or_else(|error| alloc::vec![error.render(text)])
+}
+
+fn try_query_rows(cluster: &mut Cluster, text: &str) -> crate::SqlResult<Vec<String>> {
+    let replies = cluster.run(text)?;
     let rows = replies.last().map(|it| it.rows.clone()).unwrap_or_default();
-    let value = |value: &super::Value| match value {
+    let value = |cell: &super::Value| match cell {
         super::Value::Null => "-".to_string(),
         value => value.to_text(cluster.gateway().settings.dialect),
     };
-    rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect()
+    Ok(rows.iter().map(|row| row.iter().map(value).collect::<Vec<_>>().join(" ")).collect())
 }
 
 /// Asserts the same ordered rows for several shard counts and every default sharding.

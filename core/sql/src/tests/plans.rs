@@ -61,9 +61,9 @@ fn shards_are_pruned() {
 fn work_is_pushed_down() {
     let mut cluster = shop();
     for (query, rows) in [
-        // Four partial sums, and not a thousand rows.
+        // One partial sum per shard.
         ("SELECT sum(amount) FROM orders", 4),
-        // Each group lies on one shard.
+        // Grouping by the shard key: each group is aggregated on one shard.
         ("SELECT user_id, sum(amount) FROM orders GROUP BY user_id", 100),
         // The first three of each shard.
         ("SELECT id FROM orders ORDER BY amount DESC LIMIT 3", 12),
@@ -92,7 +92,7 @@ fn explain_lists_rejected_alternatives() {
     assert!(lines.contains("1 of 4"), "{lines}");
     let query = "EXPLAIN SELECT count(*) FROM orders o JOIN items i ON i.order_id = o.id";
     let lines = query_rows(&mut cluster, query).join("\n");
-    assert!(lines.contains("not: ") && lines.contains("would travel"), "{lines}");
+    assert!(lines.contains("Rejected: ") && lines.contains("chosen plan: bytes="), "{lines}");
     let again: String = query_rows(&mut shop(), query).join("\n");
     assert_eq!(lines, again);
 }
@@ -116,7 +116,7 @@ fn covering_index_is_maintained_and_scanned_alone() {
     );
     super::assert_on_all_layouts(setup, &alloc::format!("SELECT age {some}"), &["9", "7", "10"]);
     let mut cluster = super::cluster(8, crate::Dialect::Postgres);
-    cluster.run(setup).expect("a table");
+    cluster.run(setup).expect("setup should succeed");
     for (query, is_index_only) in [
         ("SELECT id, name FROM u WHERE email = 'e7'", true),
         ("SELECT name FROM u WHERE email = 'e7' AND age = 7", false),
@@ -124,7 +124,7 @@ fn covering_index_is_maintained_and_scanned_alone() {
         ("DELETE FROM u WHERE email = 'e7'", false),
     ] {
         let plan = super::query_rows(&mut cluster, &alloc::format!("EXPLAIN {query}")).join("\n");
-        assert!(plan.contains("by_email") && plan.contains("alone") == is_index_only, "{plan}");
+        assert!(plan.contains("by_email") && plan.contains("index only") == is_index_only, "{plan}");
     }
 }
 

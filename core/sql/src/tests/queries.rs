@@ -104,8 +104,8 @@ fn subqueries_and_set_operations() {
     );
     shop("SELECT id FROM orders WHERE amount = (SELECT max(amount) FROM orders)", &["11"]);
     shop(
-        "WITH big AS (SELECT * FROM orders WHERE amount >= 20), of AS (SELECT user_id, count(*) AS n FROM big GROUP BY 1) \
-         SELECT name, n FROM of JOIN users ON id = user_id ORDER BY 1",
+        "WITH big AS (SELECT * FROM orders WHERE amount >= 20), per_user AS (SELECT user_id, count(*) AS n FROM big GROUP BY 1) \
+         SELECT name, n FROM per_user JOIN users ON id = user_id ORDER BY 1",
         &["Ann 2", "Bob 1"],
     );
     shop(

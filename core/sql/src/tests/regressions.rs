@@ -37,13 +37,13 @@ fn unsupported_queries_are_rejected() {
     };
     let rows = (0..30).fold(String::from("id = 1"), |it, _| format!("({it}, 1) < (true, 2)"));
     for (text, expected) in [
-        ("select 1 from t where id in (select w from t)".into(), "cannot be compared"),
-        ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot be compared"),
-        ("select (select max(t.id)) from t".into(), "names only columns of the query round"),
-        (r"select substr('\xdead'::bytea, 2)".into(), "takes no bytea"),
+        ("select 1 from t where id in (select w from t)".into(), "cannot compare"),
+        ("with p as (select '2020-01-05' since) select 1 from t, p where d >= since".into(), "cannot compare"),
+        ("select (select max(t.id)) from t".into(), "over only outer query columns"),
+        (r"select substr('\xdead'::bytea, 2)".into(), "substr(bytea) does not exist"),
         ("with recursive r (n, s) as (select 1, 'x' union all select n + 1, s || s from r where n < 40) select count(*) from r".into(), "more than 50000000 values"),
-        (chain("select 1 a", &|at| format!("select x.a from c{at} x, c{at} y, c{at} z")), "more than 512 tables"),
-        (format!("select {rows} from t"), "compares rows more than 2000 times"),
+        (chain("select 1 a", &|at| format!("select x.a from c{at} x, c{at} y, c{at} z")), "more than 512 table references"),
+        (format!("select {rows} from t"), "more than 2000 row comparisons"),
     ] {
         let output = run_with_table(&text);
         assert!(output.contains(expected), "{text}: {output}");
@@ -69,13 +69,13 @@ fn any_column_can_be_generated() {
 #[test]
 fn constraints_can_be_added() {
     for (text, expected) in [
-        ("alter table t add constraint c check (id > 5)", "allows no such row"),
-        ("alter table t add check (id > 4); insert into t values (4)", "allows no such row"),
-        ("alter table t add unique (w); insert into t values (9, null, 'x')", "already"),
-        ("update t set w = 'x'; alter table t add unique (w)", "more than one row"),
+        ("alter table t add constraint c check (id > 5)", "violates check constraint"),
+        ("alter table t add check (id > 4); insert into t values (4)", "violates check constraint"),
+        ("alter table t add unique (w); insert into t values (9, null, 'x')", "violates unique constraint"),
+        ("update t set w = 'x'; alter table t add unique (w)", "is duplicated"),
         (
             "create table a (x int); insert into a values (null); alter table a add primary key (x)",
-            "must have a value",
+            "violates not-null constraint",
         ),
         (
             "create table a (x int); alter table a add foreign key (x) references t; insert into a values (5); insert into a values (7)",
@@ -83,7 +83,7 @@ fn constraints_can_be_added() {
         ),
         (
             "create table a (x int); insert into a values (7); alter table a add foreign key (x) references t",
-            "no rows",
+            "non-empty table",
         ),
     ] {
         let output = run_with_table(text);
@@ -105,7 +105,7 @@ fn schema_import_keeps_trailing_statements() {
     let imported = import_schema(text);
     assert_eq!(query_rows(&mut cluster(3, Dialect::Postgres), &imported.sql), ["18"]);
     assert!(
-        imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: this is not known here")
+        imported.warnings.iter().any(|it| it.render() == "line 2: SELCT: unrecognized statement")
     );
     assert!(!needs_import("create table a (x int); alter table a add y int; selct 1"));
     assert!(needs_import("create table a (x int); alter table only a add y int"));
@@ -113,12 +113,12 @@ fn schema_import_keeps_trailing_statements() {
 
 #[test]
 fn estimates_use_distinct_counts() {
-    let table = "create table a (id int primary key, few int, many int);
+    let table = "create table a (id int primary key, mod4 int, mod50 int);
         insert into a select i, i % 4, i % 50 from generate_series(1, 2000) i;";
     for (condition, expected) in [
-        ("few = 1", "about 500 rows"),
-        ("many = 1", "about 40 rows"),
-        ("few = 1 and few = 2", "nothing"),
+        ("mod4 = 1", "(rows=500)"),
+        ("mod50 = 1", "(rows=40)"),
+        ("mod4 = 1 and mod4 = 2", "Empty Result"),
     ] {
         let output = run_with_table(&format!("{table} explain select * from a where {condition}"));
         assert!(output.contains(expected), "{condition}: {output}");
@@ -143,7 +143,7 @@ fn oversized_cross_join_fails_early() {
     ] {
         let before = cluster.work;
         let output = query_rows(&mut cluster, &format!("select {text}")).concat();
-        assert!(output.contains("more than 200000000 rows"), "{text}: {output}");
+        assert!(output.contains("work limit of 200000000 rows"), "{text}: {output}");
         assert!(cluster.work - before < 200_000, "{text}");
     }
     assert_eq!(query_rows(&mut cluster, "select 1 from a, a b limit 2"), ["1", "1"]);
@@ -164,8 +164,8 @@ fn schema_import_warns_of_ignored_column_changes() {
         warnings.iter().map(crate::schema_import::ImportWarning::render).collect();
     assert!(
         warnings.len() == 2
-            && warnings[0].contains("keeps the type")
-            && warnings[1].contains("as it was defined"),
+            && warnings[0].contains("original type is kept")
+            && warnings[1].contains("original definition is kept"),
         "{warnings:?}"
     );
 }

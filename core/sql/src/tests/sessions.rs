@@ -203,7 +203,8 @@ fn rollback_to_savepoint() {
             "ok",
             "ok",
             "ok",
-            "test has a row with id = 1 already",
+            "duplicate key value violates unique constraint \"test_pkey\": key (id)=(1) already \
+             exists",
             "current transaction is aborted, commands ignored until end of transaction block",
             "ok",
             "1 11, 2 20, 3 30",
@@ -235,7 +236,8 @@ fn duplicate_key_waits_for_first_writer() {
         1 insert into test values (1, 51, 'f')
         1 commit
         2 select value from test where id = 1",
-        &["ok", "ok", "waits", "ok", "ok", "2: test has a row with id = 1 already", "51"],
+        &["ok", "ok", "waits", "ok", "ok", "2: duplicate key value violates unique constraint \
+         \"test_pkey\": key (id)=(1) already exists", "51"],
     );
     assert_on_all_layouts(
         "1 begin
@@ -340,7 +342,7 @@ fn transaction_block_restrictions() {
             "cannot execute SELECT FOR UPDATE in a read-only transaction",
             "ok",
             "ok",
-            "tables, views and indexes cannot change inside a transaction block",
+            "DDL cannot run inside a transaction block",
             "ok",
             "ok",
             "1",

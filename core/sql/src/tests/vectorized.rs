@@ -18,7 +18,7 @@ fn pick<'s>(rng: &mut Rng, all: &[&'s str]) -> &'s str {
 
 /// Generates a row of `t` with small and huge numbers, low- and high-cardinality text, and NULLs.
 fn row(rng: &mut Rng, id: u64) -> String {
-    let mut value = |value: String| if rng.below(9) == 0 { "NULL".to_string() } else { value };
+    let mut value = |literal: String| if rng.below(9) == 0 { "NULL".to_string() } else { literal };
     let mut other = Rng::derive(id, 3);
     let b = if other.below(400) == 0 { 9_223_372_036_854_775_800 } else { other.below(1 << 40) };
     let word = ["red", "green", "blue", "", "Red", "50%"][other.below(6) as usize];
@@ -207,7 +207,7 @@ fn vectorized_matches_row_execution() {
     }
     assert!(
         (rounds / 6..2 * rounds).contains(&failed),
-        "some fail, and not most: {failed} of {}",
+        "expected some but not most queries to fail, found {failed} of {}",
         3 * rounds
     );
 }
@@ -216,13 +216,14 @@ fn vectorized_matches_row_execution() {
 fn group_keys_match_across_chunk_encodings() {
     let mut clusters = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
     clusters[1].disable_vectorization();
-    // Whole chunks of 1.0, then of 1.00, then of NULL; and of dates that begin with a chunk of NULL.
+    // `n` has whole chunks of scale 1, then of scale 2, then of NULL. `day` starts with a chunk
+    // of NULL.
     let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, n NUMERIC, day DATE);
         INSERT INTO t SELECT i, (i % 7) * 1.0, NULL FROM generate_series(1, 40000) i;
         INSERT INTO t SELECT i, (i % 9) * 1.00, DATE '2024-01-01' + i % 2 FROM generate_series(40001, 80000) i;
         INSERT INTO t SELECT i, NULL, NULL FROM generate_series(80001, 120000) i;
         INSERT INTO t SELECT i, (i % 9) * 1.0, NULL FROM generate_series(120001, 160000) i";
-    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("rows")));
+    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
     for (keys, groups) in [("n", 10), ("day", 3), ("n, day", 28), ("day, n", 28)] {
         let query = format!("SELECT {keys}, count(*), avg(id) FROM t GROUP BY {keys}");
         let [one, other] = clusters.each_mut().map(|it| super::query_rows(it, &query));
@@ -234,11 +235,11 @@ fn group_keys_match_across_chunk_encodings() {
 fn vectorized_top_n_matches_row_execution() {
     let mut clusters = [Cluster::new(Settings::default()), Cluster::new(Settings::default())];
     clusters[1].disable_vectorization();
-    let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, few INTEGER, many BIGINT, far BIGINT);
+    let text = "CREATE TABLE t (id INTEGER PRIMARY KEY, low_cardinality INTEGER, high_cardinality BIGINT, extreme BIGINT);
         INSERT INTO t SELECT i, uniform(i, 1, 5), uniform(i, -90000, 90000),
             CASE i % 2 WHEN 0 THEN 9223372036854775807 ELSE -9223372036854775807 - 1 END FROM generate_series(1, 9000) i";
-    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("rows")));
-    for order in ["few", "few DESC, many", "many", "many DESC", "far", "far DESC", "id DESC"] {
+    clusters.iter_mut().for_each(|it| drop(it.run(text).expect("setup should succeed")));
+    for order in ["low_cardinality", "low_cardinality DESC, high_cardinality", "high_cardinality", "high_cardinality DESC", "extreme", "extreme DESC", "id DESC"] {
         for (filter, limit) in [(1, 1), (1, 10), (1, 32), (1, 33), (700, 10)] {
             let query =
                 format!("SELECT id FROM t WHERE id % {filter} = 0 ORDER BY {order} LIMIT {limit}");

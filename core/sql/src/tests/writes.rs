@@ -36,12 +36,12 @@ fn rows_change_and_move() {
 #[test]
 fn uniqueness_holds_across_shards() {
     let violations = [
-        ("INSERT INTO stock VALUES (9, 'a', 1)", "code = a"),
-        ("INSERT INTO stock VALUES (8, 'x', 1), (9, 'x', 1)", "code = x"),
-        ("INSERT INTO stock VALUES (7, 'y', 1), (1, 'z', 1)", "id = 1"),
-        ("UPDATE stock SET code = 'q' WHERE id > 2", "code = q"),
-        ("INSERT INTO stock VALUES (9, 'n', -1)", "allows no such row"),
-        ("INSERT INTO stock VALUES (NULL, 'n', 1)", "id must have a value"),
+        ("INSERT INTO stock VALUES (9, 'a', 1)", "(code)=(a)"),
+        ("INSERT INTO stock VALUES (8, 'x', 1), (9, 'x', 1)", "(code)=(x)"),
+        ("INSERT INTO stock VALUES (7, 'y', 1), (1, 'z', 1)", "(id)=(1)"),
+        ("UPDATE stock SET code = 'q' WHERE id > 2", "(code)=(q)"),
+        ("INSERT INTO stock VALUES (9, 'n', -1)", "violates check constraint"),
+        ("INSERT INTO stock VALUES (NULL, 'n', 1)", "null value in column \"id\""),
     ];
     for shards in [1, 2, 5] {
         let mut cluster = cluster(shards, Dialect::Postgres);
@@ -50,7 +50,7 @@ fn uniqueness_holds_across_shards() {
         for (statement, expected) in violations {
             let error = cluster.run(statement).expect_err(statement);
             assert!(error.message.contains(expected), "{statement}: {}", error.message);
-            // All or nothing.
+            // The failed statement must have no effect.
             assert_eq!(
                 query_rows(&mut cluster, "SELECT * FROM stock ORDER BY id"),
                 before,

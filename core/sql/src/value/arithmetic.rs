@@ -3,6 +3,7 @@
 use super::cast::{coerce_to_number, format_real};
 use super::time;
 use super::{Decimal, Value};
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
@@ -80,7 +81,7 @@ pub fn negate(value: &Value, dialect: Dialect) -> SqlResult<Value> {
         Value::Numeric(number) => Ok(Value::Numeric(number.negated())),
         Value::Interval(interval) => {
             let negated = interval.checked_neg().map(Value::Interval);
-            negated.ok_or_else(|| SqlError::new("this span of time is out of range"))
+            negated.ok_or_else(|| SqlError::new(SqlState::DatetimeFieldOverflow, "interval out of range"))
         }
         value => binary_op(BinaryOp::Subtract, &Value::Integer(0), value, dialect),
     }
@@ -101,10 +102,10 @@ fn numeric_operand(infix: BinaryOp, value: &Value, dialect: Dialect) -> SqlResul
         Value::Integer(_) | Value::Real(_) | Value::Numeric(_) => Ok(value.clone()),
         value if dialect.is_sqlite() => Ok(coerce_to_number(value)),
         Value::Text(text) => {
-            let message = format!("{} takes numbers, not the text '{text}'", infix.symbol());
-            Err(SqlError::new(message).hint("a cast makes a number of a text: CAST(x AS INTEGER)"))
+            let message = format!("operator {} requires numeric operands, found text '{text}'", infix.symbol());
+            Err(SqlError::new(SqlState::UndefinedFunction, message).hint("add an explicit type cast, as in CAST(x AS INTEGER)"))
         }
-        _ => Err(SqlError::new(format!("{} takes numbers, not true or false", infix.symbol()))),
+        _ => Err(SqlError::new(SqlState::UndefinedFunction, format!("operator {} requires numeric operands", infix.symbol()))),
     }
 }
 
@@ -114,8 +115,8 @@ fn integer_operand(infix: BinaryOp, value: &Value, dialect: Dialect) -> SqlResul
         Value::Real(number) if dialect.is_sqlite() => Ok(number as i64),
         value => {
             let message =
-                format!("{} takes whole numbers, not {}", infix.symbol(), value.to_text(dialect));
-            Err(SqlError::new(message))
+                format!("operator {} requires integer operands, found {}", infix.symbol(), value.to_text(dialect));
+            Err(SqlError::new(SqlState::UndefinedFunction, message))
         }
     }
 }
@@ -147,13 +148,13 @@ fn integer_op(infix: BinaryOp, left: i64, right: i64, dialect: Dialect) -> SqlRe
     match result {
         Some(result) => Ok(Value::Integer(result)),
         None if dialect.is_sqlite() => float_op(infix, left as f64, right as f64, dialect),
-        None => Err(SqlError::new(format!("{left} {} {right} is out of range", infix.symbol()))),
+        None => Err(SqlError::new(SqlState::NumericValueOutOfRange, format!("bigint out of range: {left} {} {right}", infix.symbol()))),
     }
 }
 
 fn decimal_op(infix: BinaryOp, left: &Decimal, right: &Decimal) -> SqlResult<Value> {
     if right.is_zero() && matches!(infix, BinaryOp::Divide | BinaryOp::Modulo) {
-        return Err(SqlError::new("division by zero"));
+        return Err(SqlError::new(SqlState::DivisionByZero, "division by zero"));
     }
     Decimal::binary_op(infix, left, right).map(Value::Numeric)
 }
@@ -181,11 +182,11 @@ fn float_op(infix: BinaryOp, left: f64, right: f64, dialect: Dialect) -> SqlResu
     let is_out_of_range = result.is_infinite() || is_small && left != 0.0 && right != 0.0;
     if is_out_of_range && left.is_finite() && right.is_finite() && !dialect.is_sqlite() {
         let (left, right) = (format_real(left, dialect), format_real(right, dialect));
-        return Err(SqlError::new(format!("{left} {} {right} is out of range", infix.symbol())));
+        return Err(SqlError::new(SqlState::NumericValueOutOfRange, format!("value out of range: {left} {} {right}", infix.symbol())));
     }
     Ok(Value::Real(result))
 }
 
 fn division_by_zero(dialect: Dialect) -> SqlResult<Value> {
-    if dialect.is_sqlite() { Ok(Value::Null) } else { Err(SqlError::new("division by zero")) }
+    if dialect.is_sqlite() { Ok(Value::Null) } else { Err(SqlError::new(SqlState::DivisionByZero, "division by zero")) }
 }

@@ -16,6 +16,22 @@ const DAY_ZERO: Date = jiff::civil::date(2000, 1, 1);
 /// The day numbers of the years 1 to 9999.
 const DAYS: Range<i64> = -730_119..2_921_940;
 
+/// UTC offsets must be smaller than 16 hours, as in PostgreSQL.
+const UTC_OFFSET_LIMIT_MICROS: i64 = 16 * 3_600 * MICROS_PER_SECOND;
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum DateTimeError {
+    InvalidFormat,
+    /// The input is well-formed, but a field is out of range, as in `2023-02-29`.
+    FieldOverflow,
+}
+
+pub(super) struct ParsedDateTime {
+    pub(super) day_number: i32,
+    time_of_day_micros: i64,
+    utc_offset_micros: i64,
+}
+
 /// The day number of a date, if that date exists in the years 1 to 9999.
 #[must_use]
 pub(super) fn day_of(year: i64, month: i64, day: i64) -> Option<i32> {
@@ -73,40 +89,50 @@ pub(super) fn format_time(micros: i64) -> String {
 }
 
 /// As in PostgreSQL, a type without a time zone ignores the offset.
-#[must_use]
-pub(super) fn parse_timestamp(text: &str, is_zoned: bool) -> Option<i64> {
-    let (day, clock, offset) = parse_date_time(text)?;
-    Some(i64::from(day) * MICROS_PER_DAY + clock - if is_zoned { offset } else { 0 })
-        .filter(|it| is_in_range(*it))
+pub(super) fn parse_timestamp(text: &str, has_time_zone: bool) -> Result<i64, DateTimeError> {
+    let parsed = parse_date_time(text)?;
+    let offset = if has_time_zone { parsed.utc_offset_micros } else { 0 };
+    let timestamp = i64::from(parsed.day_number) * MICROS_PER_DAY + parsed.time_of_day_micros - offset;
+    if is_in_range(timestamp) { Ok(timestamp) } else { Err(DateTimeError::FieldOverflow) }
 }
 
-/// Returns the day number, and the time of day and UTC offset in microseconds.
-#[must_use]
-pub(super) fn parse_date_time(text: &str) -> Option<(i32, i64, i64)> {
+/// Parses a date with an optional time of day and UTC offset.
+pub(super) fn parse_date_time(text: &str) -> Result<ParsedDateTime, DateTimeError> {
     let text = text.trim();
-    let (date, time) = match text.find([' ', 'T']) {
-        Some(pos) => (&text[..pos], text[pos + 1..].trim()),
-        None => (text, ""),
-    };
-    let number = |text: &str| -> Option<i64> {
-        let is_number = !text.is_empty() && text.bytes().all(|it| it.is_ascii_digit());
-        if is_number { text.parse().ok() } else { None }
-    };
-    let sign = if date.contains('/') { '/' } else { '-' };
-    let mut parts = date.split(sign);
-    let (year, month, day) = match (parts.next()?, parts.next(), parts.next(), parts.next()) {
-        (year, Some(month), Some(day), None) if year.len() == 4 => (year, month, day),
-        (all, None, None, None) if all.len() == 8 && all.is_ascii() => {
-            (&all[..4], &all[4..6], &all[6..])
-        }
-        _ => return None,
-    };
-    let day = day_of(number(year)?, number(month)?, number(day)?)?;
+    let (date, time) = text.split_once([' ', 'T']).unwrap_or((text, ""));
+    let time = time.trim();
     let (time, zone) =
         time.split_at(time.bytes().take_while(|it| b"0123456789:.".contains(it)).count());
-    let time =
-        if time.is_empty() { 0 } else { parse_time(time).filter(|it| *it <= MICROS_PER_DAY)? };
-    Some((day, time, parse_offset(zone.trim())?))
+    Ok(ParsedDateTime {
+        day_number: parse_date(date)?,
+        time_of_day_micros: if time.is_empty() { 0 } else { parse_time_of_day(time)? },
+        utc_offset_micros: parse_offset(zone.trim()).ok_or(DateTimeError::InvalidFormat)?,
+    })
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Parses `YYYY-MM-DD`, `YYYY/MM/DD` or `YYYYMMDD` into a day number.
+fn parse_date(text: &str) -> Result<i32, DateTimeError> {
+    let mut fields = text.split(if text.contains('/') { '/' } else { '-' });
+    let (year, month, day) = match (fields.next(), fields.next(), fields.next(), fields.next()) {
+        (Some(year), Some(month), Some(day), None) if year.len() >= 4 => (year, month, day),
+        _ if text.len() == 8 && is_digits(text) => (&text[..4], &text[4..6], &text[6..]),
+        _ => return Err(DateTimeError::InvalidFormat),
+    };
+    if ![year, month, day].into_iter().all(is_digits) {
+        return Err(DateTimeError::InvalidFormat);
+    }
+    let parse_field = |field: &str| field.parse().map_err(|_| DateTimeError::FieldOverflow);
+    day_of(parse_field(year)?, parse_field(month)?, parse_field(day)?).ok_or(DateTimeError::FieldOverflow)
+}
+
+/// Parses a time from `00:00` to `24:00` into microseconds.
+fn parse_time_of_day(text: &str) -> Result<i64, DateTimeError> {
+    let micros = parse_time(text)?;
+    if micros <= MICROS_PER_DAY { Ok(micros) } else { Err(DateTimeError::FieldOverflow) }
 }
 
 /// An offset from UTC in microseconds: `Z`, `+02`, `-0330` or `+05:45`.
@@ -122,26 +148,28 @@ fn parse_offset(zone: &str) -> Option<i64> {
             parse_time(&format!("{}:{}", digits.get(..length - 2)?, digits.get(length - 2..)?))
         }
     };
-    size.filter(|it| *it < 16 * 3_600 * MICROS_PER_SECOND)
+    size.ok().filter(|it| *it < UTC_OFFSET_LIMIT_MICROS)
         .map(|it| if zone.starts_with('-') { -it } else { it })
 }
 
 /// Parses `HH:MM` with optional seconds into microseconds.
-#[must_use]
-pub(super) fn parse_time(text: &str) -> Option<i64> {
-    let mut parts = text.split(':');
-    let (hours, minutes) = (parts.next()?, parts.next()?);
-    let (seconds, rest) = (parts.next().unwrap_or("0"), parts.next());
-    let (whole, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
-    let number = |text: &str| -> Option<i64> {
-        let is_number = (1..=9).contains(&text.len()) && text.bytes().all(|it| it.is_ascii_digit());
-        if is_number { text.parse().ok() } else { None }
+pub(super) fn parse_time(text: &str) -> Result<i64, DateTimeError> {
+    /// Keeps the result within `i64`.
+    const MAX_FIELD_DIGITS: usize = 9;
+    let (hours, rest) = text.split_once(':').ok_or(DateTimeError::InvalidFormat)?;
+    let (minutes, seconds) = rest.split_once(':').unwrap_or((rest, "0"));
+    let (seconds, fraction) = seconds.split_once('.').unwrap_or((seconds, ""));
+    let parse_field = |field: &str| {
+        let is_valid = is_digits(field) && field.len() <= MAX_FIELD_DIGITS;
+        field.parse::<i64>().ok().filter(|_| is_valid).ok_or(DateTimeError::InvalidFormat)
     };
-    let (hours, minutes, whole) = (number(hours)?, number(minutes)?, number(whole)?);
-    if rest.is_some() || minutes > 59 || whole > 60 {
-        return None;
+    let (hours, minutes, seconds) = (parse_field(hours)?, parse_field(minutes)?, parse_field(seconds)?);
+    let fraction_micros = parse_fraction(fraction).ok_or(DateTimeError::InvalidFormat)?;
+    // Second 60 is a leap second.
+    if minutes > 59 || seconds > 60 {
+        return Err(DateTimeError::FieldOverflow);
     }
-    Some((hours * 3_600 + minutes * 60 + whole) * MICROS_PER_SECOND + parse_fraction(fraction)?)
+    Ok((hours * 3_600 + minutes * 60 + seconds) * MICROS_PER_SECOND + fraction_micros)
 }
 
 /// Parses fractional digits, rounded to millionths.

@@ -1,14 +1,17 @@
 //! Casts and coercions.
 
-use super::calendar::{self, MICROS_PER_DAY};
+use super::calendar::{self, DateTimeError, MICROS_PER_DAY};
 use super::{Decimal, Interval, Type, Value};
+use crate::SqlState;
 use crate::dialect::Dialect;
 use crate::error::{SqlError, SqlResult};
 use alloc::format;
 use alloc::string::{String, ToString};
 use alloc::vec::Vec;
+use core::fmt::Display;
+use core::num::IntErrorKind;
 
-const DATE_FORMAT_HINT: &str = "write it as 2024-01-31 or 2024-01-31 12:30:00";
+const DATE_FORMAT_HINT: &str = "use the format 2024-01-31 or 2024-01-31 12:30:00";
 
 pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
     if value.is_null() {
@@ -41,13 +44,13 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Integer(number) => Ok(Value::Real(*number as f64)),
             Value::Numeric(number) => match number.to_f64() {
                 real if real.is_finite() => Ok(Value::Real(real)),
-                _ => Err(SqlError::new(format!("{number} is out of range for {}", to.name()))),
+                _ => Err(out_of_range(number, to)),
             },
             value if dialect.is_sqlite() => {
                 Ok(Value::Real(super::arithmetic::as_real(&coerce_to_number(value))))
             }
             Value::Text(text) => {
-                parse_real(text).map(Value::Real).ok_or_else(|| invalid_cast(value, to, dialect))
+                parse_real(text)?.map(Value::Real).ok_or_else(|| invalid_cast(value, to, dialect))
             }
             _ => Err(invalid_cast(value, to, dialect)),
         },
@@ -69,8 +72,8 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
                 Ok(Value::Date(timestamp.div_euclid(MICROS_PER_DAY) as i32))
             }
             Value::Text(text) => calendar::parse_date_time(text)
-                .map(|(day, ..)| Value::Date(day))
-                .ok_or_else(|| invalid_cast(value, to, dialect).hint(DATE_FORMAT_HINT)),
+                .map(|parsed| Value::Date(parsed.day_number))
+                .map_err(|error| date_time_error(error, text, to)),
             _ => Err(invalid_cast(value, to, dialect)),
         },
         Type::Timestamp | Type::TimestampTz => {
@@ -78,7 +81,7 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
                 Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => *timestamp,
                 Value::Date(day) => i64::from(*day) * MICROS_PER_DAY,
                 Value::Text(text) => calendar::parse_timestamp(text, to == Type::TimestampTz)
-                    .ok_or_else(|| invalid_cast(value, to, dialect).hint(DATE_FORMAT_HINT))?,
+                    .map_err(|error| date_time_error(error, text, to))?,
                 _ => return Err(invalid_cast(value, to, dialect)),
             };
             Ok(if to == Type::TimestampTz {
@@ -91,7 +94,7 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
             Value::Interval(_) => Ok(value.clone()),
             Value::Text(text) => Interval::parse(text).map(Value::Interval).ok_or_else(|| {
                 invalid_cast(value, to, dialect)
-                    .hint("write it as '1 year 2 months 3 days 04:05:06'")
+                    .hint("use the format '1 year 2 months 3 days 04:05:06'")
             }),
             _ => Err(invalid_cast(value, to, dialect)),
         },
@@ -116,7 +119,8 @@ pub fn cast(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
     }
 }
 
-/// A UUID in its canonical form. As in PostgreSQL, it may have braces, and a hyphen after any four digits.
+/// Returns the canonical form of a UUID. As in PostgreSQL, the input may have braces, and a hyphen
+/// after any group of four digits.
 fn parse_uuid(text: &str) -> Option<Value> {
     let text = text.strip_prefix('{').and_then(|it| it.strip_suffix('}')).unwrap_or(text);
     let mut digits = text.replace('-', "").to_ascii_lowercase();
@@ -138,7 +142,31 @@ pub fn decode_hex(digits: &str) -> Option<Vec<u8>> {
 }
 
 fn invalid_cast(value: &Value, to: Type, dialect: Dialect) -> SqlError {
-    SqlError::new(format!("'{}' is no {}", value.to_text(dialect), to.name()))
+    if let Value::Text(text) = value {
+        return invalid_syntax(text, to);
+    }
+    let message = format!("cannot cast value \"{}\" to type {}", value.to_text(dialect), to.name());
+    SqlError::new(SqlState::CannotCoerce, message)
+}
+
+fn invalid_syntax(text: &str, target: Type) -> SqlError {
+    let state = if target.is_temporal() { SqlState::InvalidDatetimeFormat } else { SqlState::InvalidTextRepresentation };
+    SqlError::new(state, format!("invalid input syntax for type {}: \"{text}\"", target.name()))
+}
+
+fn out_of_range(value: impl Display, target: Type) -> SqlError {
+    let message = format!("value \"{value}\" is out of range for type {}", target.name());
+    SqlError::new(SqlState::NumericValueOutOfRange, message)
+}
+
+fn date_time_error(error: DateTimeError, text: &str, target: Type) -> SqlError {
+    match error {
+        DateTimeError::InvalidFormat => invalid_syntax(text, target).hint(DATE_FORMAT_HINT),
+        DateTimeError::FieldOverflow => {
+            let message = format!("date/time field value out of range: \"{text}\"");
+            SqlError::new(SqlState::DatetimeFieldOverflow, message)
+        }
+    }
 }
 
 fn cast_to_integer(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value> {
@@ -154,19 +182,22 @@ fn cast_to_integer(value: &Value, to: Type, dialect: Dialect) -> SqlResult<Value
             let rounded = round_even(*number);
             // `i64::MAX` rounds up to 2^63 as a double, so the upper bound is exclusive.
             if !(i64::MIN as f64..i64::MAX as f64).contains(&rounded) {
-                return Err(SqlError::new(format!("{number} is out of range for {}", to.name())));
+                return Err(out_of_range(number, to));
             }
             rounded as i64
         }
         Value::Numeric(number) => number
             .round_to_i64()
-            .ok_or_else(|| SqlError::new(format!("{number} is out of range for {}", to.name())))?,
-        Value::Text(text) => text.trim().parse().map_err(|_| invalid_cast(value, to, dialect))?,
+            .ok_or_else(|| out_of_range(number, to))?,
+        Value::Text(text) => text.trim().parse::<i64>().map_err(|error| match error.kind() {
+            IntErrorKind::PosOverflow | IntErrorKind::NegOverflow => out_of_range(text, to),
+            _ => invalid_syntax(text, to),
+        })?,
         Value::Null => return Ok(Value::Null),
         _ => return Err(invalid_cast(value, to, dialect)),
     };
     if !dialect.is_sqlite() && !fits(number, to) {
-        return Err(SqlError::new(format!("{number} is out of range for {}", to.name())));
+        return Err(out_of_range(number, to));
     }
     Ok(Value::Integer(number))
 }
@@ -182,22 +213,22 @@ fn fits(number: i64, kind: Type) -> bool {
 pub fn check_integer_range(value: Value, kind: Type) -> SqlResult<Value> {
     match value {
         Value::Integer(number) if !fits(number, kind) => {
-            Err(SqlError::new(format!("{} out of range", kind.name()))
-                .hint("a cast of one side makes it longer: x::bigint"))
+            Err(SqlError::new(SqlState::NumericValueOutOfRange, format!("{} out of range", kind.name()))
+                .hint("cast one operand to a wider type, as in x::bigint"))
         }
         value => Ok(value),
     }
 }
 
-/// Rejects overflow and underflow.
-fn parse_real(text: &str) -> Option<f64> {
+/// Returns `None` for invalid syntax, and an error on overflow or underflow.
+fn parse_real(text: &str) -> SqlResult<Option<f64>> {
     let text = text.trim();
-    let number: f64 = text.parse().ok()?;
+    let Ok(number) = text.parse::<f64>() else { return Ok(None) };
     let has_digits = text.contains(|it: char| it.is_ascii_digit());
     let mantissa = text.split(['e', 'E']).next().unwrap_or_default();
     let underflows = number == 0.0 && mantissa.contains(|it| matches!(it, '1'..='9'));
     let overflows = number.is_infinite() && has_digits;
-    (!underflows && !overflows).then_some(number)
+    if underflows || overflows { Err(out_of_range(text, Type::Real)) } else { Ok(Some(number)) }
 }
 
 /// Rounds half to even, as PostgreSQL does.
@@ -214,9 +245,12 @@ pub(super) fn round_even(number: f64) -> f64 {
     }
 }
 
+/// Slightly below 2^63: doubles of smaller magnitude convert to `i64` without saturating.
+pub(super) const I64_SAFE_MAGNITUDE: f64 = 9.2e18;
+
 fn integer_if_exact(number: f64) -> Value {
     let whole = number as i64;
-    if whole as f64 == number && number.abs() < 9.2e18 {
+    if whole as f64 == number && number.abs() < I64_SAFE_MAGNITUDE {
         Value::Integer(whole)
     } else {
         Value::Real(number)
@@ -259,16 +293,16 @@ fn numeric_prefix_len(text: &str) -> usize {
     let bytes = text.as_bytes();
     let digits = |from: usize| bytes[from..].iter().take_while(|it| it.is_ascii_digit()).count();
     let sign = usize::from(matches!(bytes.first(), Some(b'+' | b'-')));
-    let whole = digits(sign);
-    let mut end = sign + whole;
+    let integer_len = digits(sign);
+    let mut end = sign + integer_len;
     let mut part = 0;
     if bytes.get(end) == Some(&b'.') {
         part = digits(end + 1);
-        if whole + part > 0 {
+        if integer_len + part > 0 {
             end += 1 + part;
         }
     }
-    if whole + part == 0 {
+    if integer_len + part == 0 {
         return 0;
     }
     if matches!(bytes.get(end), Some(b'e' | b'E')) {
@@ -330,4 +364,29 @@ pub fn format_real(number: f64, dialect: Dialect) -> String {
         _ => plain,
     };
     format!("{sign}{plain}")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Dialect, Type, Value, cast};
+
+    #[test]
+    fn out_of_range_and_malformed_text_have_distinct_sqlstates() {
+        for (text, data_type, code) in [
+            ("2023-02-29", Type::Date, "22008"),
+            ("10000-01-01", Type::Date, "22008"),
+            ("2023-01-01 25:00", Type::Timestamp, "22008"),
+            ("2023-01-01 12:61", Type::Timestamp, "22008"),
+            ("2023-xx-01", Type::Date, "22007"),
+            ("40000", Type::SmallInt, "22003"),
+            ("-99999999999999999999", Type::BigInt, "22003"),
+            ("1e999", Type::Real, "22003"),
+            ("1e-999", Type::Real, "22003"),
+            ("12x", Type::Integer, "22P02"),
+            ("12x", Type::Real, "22P02"),
+        ] {
+            let result = cast(&Value::text(text), data_type, Dialect::Postgres);
+            assert_eq!(result.map_err(|error| error.state.code()), Err(code), "{text}");
+        }
+    }
 }

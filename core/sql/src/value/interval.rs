@@ -1,6 +1,7 @@
 //! PostgreSQL intervals: independent months, days and microseconds.
 
 use super::calendar::{MICROS_PER_DAY, MICROS_PER_SECOND, format_time, parse_fraction, parse_time};
+use super::cast::{I64_SAFE_MAGNITUDE, round_even};
 use alloc::format;
 use alloc::string::String;
 use core::cmp::Ordering;
@@ -61,8 +62,8 @@ impl Interval {
             whole += more;
             seconds -= more as f64 * 86_400.0;
         }
-        let micros = nearest(by(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
-        if !micros.is_finite() || micros.abs() > 9.2e18 {
+        let micros = round_even(by(self.micros as f64) + seconds * MICROS_PER_SECOND as f64);
+        if !micros.is_finite() || micros.abs() > I64_SAFE_MAGNITUDE {
             return None;
         }
         Self::from_parts(months as i64, whole, micros as i64)
@@ -84,7 +85,7 @@ impl Interval {
                 None => (false, word.strip_prefix('+').unwrap_or(word)),
             };
             let part = if plain.contains(':') {
-                Self { micros: parse_time(plain)?, ..Self::default() }
+                Self { micros: parse_time(plain).ok()?, ..Self::default() }
             } else {
                 // The unit may be attached, as in `5d`.
                 let end = plain.find(|it: char| it != '.' && !it.is_ascii_digit());
@@ -103,43 +104,44 @@ impl Interval {
     }
 
     fn parse_quantity(number: &str, unit: &str) -> Option<Self> {
-        let (whole, part) = number.split_once('.').unwrap_or((number, ""));
-        if whole.len() + part.len() == 0 {
+    const MILLION: i64 = 1_000_000;
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        if whole.len() + fraction.len() == 0 {
             return None;
         }
         let whole: i64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
-        let part = parse_fraction(part)?;
+        let millionths = parse_fraction(fraction)?;
         let unit = unit.to_ascii_lowercase();
         let months = |count: i64| {
             // Fractional years round to whole months.
             let more = if count == 1 {
                 0
             } else {
-                (part * count + MICROS_PER_SECOND / 2) / MICROS_PER_SECOND
+                (millionths * count + MILLION / 2) / MILLION
             };
-            let rest = if count == 1 { part * 30 } else { 0 };
+            let rest = if count == 1 { millionths * 30 } else { 0 };
             let interval = Self::from_parts(
                 whole.checked_mul(count)?.checked_add(more)?,
-                rest / MICROS_PER_SECOND,
+                rest / MILLION,
                 0,
             )?;
             Some(Self {
-                micros: rest % MICROS_PER_SECOND * (MICROS_PER_DAY / MICROS_PER_SECOND),
+                micros: rest % MILLION * (MICROS_PER_DAY / MILLION),
                 ..interval
             })
         };
         let days = |count: i64| {
-            let rest = part * count;
-            let days = whole.checked_mul(count)?.checked_add(rest / MICROS_PER_SECOND)?;
+            let rest = millionths * count;
+            let days = whole.checked_mul(count)?.checked_add(rest / MILLION)?;
             Self::from_parts(
                 0,
                 days,
-                rest % MICROS_PER_SECOND * (MICROS_PER_DAY / MICROS_PER_SECOND),
+                rest % MILLION * (MICROS_PER_DAY / MILLION),
             )
         };
         let micros = |count: i64| {
             let rest =
-                (i128::from(part) * i128::from(count) / i128::from(MICROS_PER_SECOND)) as i64;
+                (i128::from(millionths) * i128::from(count) / i128::from(MILLION)) as i64;
             Self::from_parts(0, 0, whole.checked_mul(count)?.checked_add(rest)?)
         };
         match unit.as_str() {
@@ -185,13 +187,10 @@ impl Interval {
     }
 }
 
-fn nearest(number: f64) -> f64 {
-    super::cast::round_even(number)
-}
 
 /// Removes floating-point noise.
 fn round_to_micros(number: f64) -> f64 {
-    nearest(number * 1e6) / 1e6
+    round_even(number * 1e6) / 1e6
 }
 
 impl Ord for Interval {

@@ -54,7 +54,7 @@ fn matches_segments(mut text: &[u8], pattern: &[u8]) -> bool {
     text = rest;
     for part in parts.filter(|part| !part.is_empty()) {
         let (head, tail) = (part[0], part[part.len() - 1]);
-        // Test two bytes without branching; one alone matches too often.
+        // Prefilter on the first and last byte, without branching, before comparing the slice.
         let is_match = |it: &[u8]| (it[0] == head) & (it[it.len() - 1] == tail) && it == part;
         let Some(pos) = text.windows(part.len()).position(is_match) else { return false };
         text = &text[pos + part.len()..];

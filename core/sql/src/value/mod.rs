@@ -60,7 +60,6 @@ impl Value {
         matches!(self, Self::Null)
     }
 
-    /// Whether it is a number, or NULL.
     #[must_use]
     pub fn is_number(&self) -> bool {
         matches!(self, Self::Null | Self::Integer(_) | Self::Real(_) | Self::Numeric(_))
@@ -151,8 +150,8 @@ fn compare_decimal_real(exact: &Decimal, real: f64) -> Ordering {
     }
 }
 
-fn compare_reals(one: f64, other: f64) -> Ordering {
-    one.partial_cmp(&other).unwrap_or_else(|| one.is_nan().cmp(&other.is_nan()))
+fn compare_reals(one: f64, right: f64) -> Ordering {
+    one.partial_cmp(&right).unwrap_or_else(|| one.is_nan().cmp(&right.is_nan()))
 }
 
 impl Ord for Value {
@@ -160,8 +159,8 @@ impl Ord for Value {
     /// must check for it first.
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        if let (Self::Integer(one), Self::Integer(other)) = (self, other) {
-            return one.cmp(other);
+        if let (Self::Integer(one), Self::Integer(right)) = (self, other) {
+            return one.cmp(right);
         }
         self.compare(other)
     }
@@ -170,29 +169,29 @@ impl Ord for Value {
 impl Value {
     fn compare(&self, other: &Self) -> Ordering {
         match (self, other) {
-            (Self::Text(one), Self::Text(other)) => one.as_bytes().cmp(other.as_bytes()),
-            (Self::Real(one), Self::Real(other)) => compare_reals(*one, *other),
-            (Self::Bytes(one), Self::Bytes(other)) => one.cmp(other),
-            (Self::Integer(one), Self::Real(other)) => compare_int_real(*one, *other),
-            (Self::Real(one), Self::Integer(other)) => compare_int_real(*other, *one).reverse(),
-            (Self::Boolean(one), Self::Boolean(other)) => one.cmp(other),
-            (Self::Date(one), Self::Date(other)) => one.cmp(other),
+            (Self::Text(one), Self::Text(right)) => one.as_bytes().cmp(right.as_bytes()),
+            (Self::Real(one), Self::Real(right)) => compare_reals(*one, *right),
+            (Self::Bytes(one), Self::Bytes(right)) => one.cmp(right),
+            (Self::Integer(one), Self::Real(right)) => compare_int_real(*one, *right),
+            (Self::Real(one), Self::Integer(right)) => compare_int_real(*right, *one).reverse(),
+            (Self::Boolean(one), Self::Boolean(right)) => one.cmp(right),
+            (Self::Date(one), Self::Date(right)) => one.cmp(right),
             (
                 Self::Timestamp(one) | Self::TimestampTz(one),
-                Self::Timestamp(other) | Self::TimestampTz(other),
-            ) => one.cmp(other),
-            (Self::Date(one), Self::Timestamp(other) | Self::TimestampTz(other)) => {
-                midnight(*one).cmp(other)
+                Self::Timestamp(right) | Self::TimestampTz(right),
+            ) => one.cmp(right),
+            (Self::Date(one), Self::Timestamp(right) | Self::TimestampTz(right)) => {
+                midnight(*one).cmp(right)
             }
-            (Self::Timestamp(one) | Self::TimestampTz(one), Self::Date(other)) => {
-                one.cmp(&midnight(*other))
+            (Self::Timestamp(one) | Self::TimestampTz(one), Self::Date(right)) => {
+                one.cmp(&midnight(*right))
             }
-            (Self::Interval(one), Self::Interval(other)) => one.cmp(other),
-            (Self::Numeric(one), Self::Numeric(other)) => one.cmp(other),
-            (Self::Numeric(one), Self::Integer(other)) => one.cmp(&Decimal::from(*other)),
-            (Self::Integer(one), Self::Numeric(other)) => Decimal::from(*one).cmp(other),
-            (Self::Numeric(one), Self::Real(other)) => compare_decimal_real(one, *other),
-            (Self::Real(one), Self::Numeric(other)) => compare_decimal_real(other, *one).reverse(),
+            (Self::Interval(one), Self::Interval(right)) => one.cmp(right),
+            (Self::Numeric(one), Self::Numeric(right)) => one.cmp(right),
+            (Self::Numeric(one), Self::Integer(right)) => one.cmp(&Decimal::from(*right)),
+            (Self::Integer(one), Self::Numeric(right)) => Decimal::from(*one).cmp(right),
+            (Self::Numeric(one), Self::Real(right)) => compare_decimal_real(one, *right),
+            (Self::Real(one), Self::Numeric(right)) => compare_decimal_real(right, *one).reverse(),
             _ => self.type_rank().cmp(&other.type_rank()),
         }
     }

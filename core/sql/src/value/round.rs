@@ -40,7 +40,7 @@ pub fn rounded(
 
 fn round_real(number: f64, to: i64, mode: RoundingMode) -> f64 {
     if mode == RoundingMode::Nearest {
-        // Formatting rounds exactly; the nudge sends ties away from zero.
+        // Formatting rounds ties to even; growing the magnitude by an epsilon rounds them up.
         let digits = usize::try_from(to.clamp(0, 30)).unwrap_or(0);
         let nudged = number + number * f64::EPSILON;
         return format!("{nudged:.digits$}").parse().unwrap_or(number);

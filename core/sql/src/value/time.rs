@@ -5,12 +5,13 @@ use super::calendar::{
     is_in_range,
 };
 use super::{Decimal, Interval, Type, Value};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::operator::BinaryOp;
 use alloc::format;
 
 fn out_of_range() -> SqlError {
-    SqlError::new("this time is out of range").hint("years go from 1 to 9999")
+    SqlError::new(SqlState::DatetimeFieldOverflow, "date/time value out of range").hint("supported years are 1 to 9999")
 }
 
 #[must_use]
@@ -54,11 +55,11 @@ pub(super) fn binary_op(infix: BinaryOp, left: &Value, right: &Value) -> SqlResu
         (_, _, Value::TimestampTz(instant)) => {
             zoned(binary_op(infix, left, &Value::Timestamp(*instant))?)
         }
-        (BinaryOp::Add | BinaryOp::Subtract, Value::Date(day), Value::Integer(by)) => {
-            let by = if is_added { Some(*by) } else { by.checked_neg() };
-            add_days(*day, by.ok_or_else(out_of_range)?)?
+        (BinaryOp::Add | BinaryOp::Subtract, Value::Date(day), Value::Integer(days)) => {
+            let days = if is_added { Some(*days) } else { days.checked_neg() };
+            add_days(*day, days.ok_or_else(out_of_range)?)?
         }
-        (BinaryOp::Add, Value::Integer(by), Value::Date(day)) => add_days(*day, *by)?,
+        (BinaryOp::Add, Value::Integer(days), Value::Date(day)) => add_days(*day, *days)?,
         (BinaryOp::Subtract, Value::Date(left), Value::Date(right)) => {
             Value::Integer(i64::from(*left) - i64::from(*right))
         }
@@ -66,14 +67,14 @@ pub(super) fn binary_op(infix: BinaryOp, left: &Value, right: &Value) -> SqlResu
             let right = if is_added { Some(*right) } else { right.checked_neg() };
             Value::Interval(right.and_then(|it| left.checked_add(it)).ok_or_else(out_of_range)?)
         }
-        (BinaryOp::Add | BinaryOp::Subtract, instant, Value::Interval(by))
+        (BinaryOp::Add | BinaryOp::Subtract, instant, Value::Interval(interval))
             if timestamp(instant).is_some() =>
         {
-            let by = if is_added { Some(*by) } else { by.checked_neg() };
-            add_interval(timestamp(instant).unwrap_or(0), by.ok_or_else(out_of_range)?)?
+            let interval = if is_added { Some(*interval) } else { interval.checked_neg() };
+            add_interval(timestamp(instant).unwrap_or(0), interval.ok_or_else(out_of_range)?)?
         }
-        (BinaryOp::Add, Value::Interval(by), instant) if timestamp(instant).is_some() => {
-            add_interval(timestamp(instant).unwrap_or(0), *by)?
+        (BinaryOp::Add, Value::Interval(interval), instant) if timestamp(instant).is_some() => {
+            add_interval(timestamp(instant).unwrap_or(0), *interval)?
         }
         (BinaryOp::Subtract, left, right)
             if timestamp(left).is_some() && timestamp(right).is_some() =>
@@ -81,19 +82,22 @@ pub(super) fn binary_op(infix: BinaryOp, left: &Value, right: &Value) -> SqlResu
             let (left, right) = (timestamp(left).unwrap_or(0), timestamp(right).unwrap_or(0));
             Value::Interval(Interval::from_micros(left - right))
         }
-        (BinaryOp::Divide, Value::Interval(_), by) if real(by) == 0.0 => {
-            return Err(SqlError::new("division by zero"));
+        (BinaryOp::Divide, Value::Interval(_), divisor) if real(divisor) == 0.0 => {
+            return Err(SqlError::new(SqlState::DivisionByZero, "division divisor zero"));
         }
-        (BinaryOp::Divide, Value::Interval(interval), by) if !real(by).is_nan() => {
-            Value::Interval(interval.scaled(&|it| it / real(by)).ok_or_else(out_of_range)?)
+        (BinaryOp::Divide, Value::Interval(interval), divisor) if !real(divisor).is_nan() => {
+            Value::Interval(interval.scaled(&|it| it / real(divisor)).ok_or_else(out_of_range)?)
         }
-        (BinaryOp::Multiply, Value::Interval(interval), by)
-        | (BinaryOp::Multiply, by, Value::Interval(interval))
-            if !real(by).is_nan() =>
+        (BinaryOp::Multiply, Value::Interval(interval), factor)
+        | (BinaryOp::Multiply, factor, Value::Interval(interval))
+            if !real(factor).is_nan() =>
         {
-            Value::Interval(interval.scaled(&|it| it * real(by)).ok_or_else(out_of_range)?)
+            Value::Interval(interval.scaled(&|it| it * real(factor)).ok_or_else(out_of_range)?)
         }
-        _ => return Err(SqlError::new(format!("{} does not take these times", infix.symbol()))),
+        _ => {
+            let message = format!("operator {} does not exist for these types", infix.symbol());
+            return Err(SqlError::new(SqlState::UndefinedFunction, message));
+        }
     })
 }
 
@@ -124,7 +128,7 @@ fn add_interval(timestamp: i64, by: Interval) -> SqlResult<Value> {
 
 /// EXTRACT. Seconds include their fraction.
 pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
-    let unknown = || SqlError::new(format!("such a time has no {field}"));
+    let unknown = || SqlError::new(SqlState::FeatureNotSupported, format!("unit \"{field}\" not supported for this type"));
     let (day, time_of_day, months) = match value {
         Value::Date(day) => (*day, None, None),
         Value::Timestamp(timestamp) | Value::TimestampTz(timestamp) => {
@@ -135,7 +139,7 @@ pub fn extract_field(field: &str, value: &Value) -> SqlResult<Decimal> {
         Value::Interval(interval) => {
             (interval.days, Some(interval.micros), Some(i64::from(interval.months)))
         }
-        _ => return Err(SqlError::new("parts are taken of dates, timestamps and intervals")),
+        _ => return Err(SqlError::new(SqlState::UndefinedFunction, "extract requires a date, timestamp or interval")),
     };
     if let Some(micros) = time_of_day {
         let of_minute = micros % (60 * MICROS_PER_SECOND);
@@ -198,7 +202,7 @@ pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
         Value::TimestampTz(timestamp) => {
             return date_trunc(field, &Value::Timestamp(*timestamp)).map(zoned);
         }
-        _ => return Err(SqlError::new("date_trunc takes a timestamp")),
+        _ => return Err(SqlError::new(SqlState::UndefinedFunction, "date_trunc requires a date or timestamp")),
     };
     let day = i32::try_from(timestamp.div_euclid(MICROS_PER_DAY)).map_err(|_| out_of_range())?;
     let (year, month, _) = date_of(day);
@@ -221,7 +225,7 @@ pub fn date_trunc(field: &str, value: &Value) -> SqlResult<Value> {
         "year" => day_of(year, 1, 1),
         "decade" => day_of((year / 10 * 10).max(1), 1, 1),
         "century" => day_of((year - 1) / 100 * 100 + 1, 1, 1),
-        _ => return Err(SqlError::new(format!("date_trunc cuts at no {field}"))),
+        _ => return Err(SqlError::new(SqlState::InvalidParameterValue, format!("unit \"{field}\" not recognized for type timestamp"))),
     };
     let timestamp = i64::from(day.ok_or_else(out_of_range)?) * MICROS_PER_DAY;
     Some(timestamp).filter(|it| is_in_range(*it)).map(Value::Timestamp).ok_or_else(out_of_range)

@@ -6,12 +6,12 @@ use shardlab_testkit_sql::{cluster, reply, rows};
 fn bad_csv_record_reports_line_and_loads_nothing() {
     let mut cluster = cluster(3, "create table t (id int not null, note text)");
     for (record, expected) in
-        [("x,a", "id: "), ("2", "2 values"), ("2,\"a", "a quote"), (",a", "id must")]
+        [("x,a", "id: "), ("2", "expected 2 fields"), ("2,\"a", "unterminated CSV quoted field"), (",a", "null value in column \"id\"")]
     {
         let copy =
             format!("copy t from csv header $$id,note\r\n1,\"two\nlines\"\r\n{record}\n3,c$$");
         let message = cluster.run(&copy).expect_err(record).message.clone();
-        assert!(message.starts_with(&format!("line 4 of the CSV: {expected}")), "{message}");
+        assert!(message.starts_with(&format!("CSV line 4: {expected}")), "{message}");
     }
     assert_eq!(rows(&mut cluster, "select count(*) from t"), ["0"]);
 }
@@ -35,7 +35,7 @@ fn draws_follow_their_distributions() {
         let chi_squared_term = |(count, weight): (&String, f64)| {
             (count.parse::<f64>().expect(count) - weight * scale).powi(2) / (weight * scale)
         };
-        // Chi-squared with 19 degrees of freedom is above this once in a thousand times.
+        // 43.8 is the chi-squared critical value for 19 degrees of freedom at p = 0.001.
         assert!(
             counts.iter().zip(weights).map(chi_squared_term).sum::<f64>() < 43.8,
             "{draw}: {counts:?}"
@@ -52,6 +52,7 @@ fn approx_count_distinct_is_accurate_on_any_layout() {
         let query = "select approx_count_distinct(v) from t";
         let (one, mut many) = (rows(&mut cluster(1, &table), query), cluster(7, &table));
         assert_eq!(rows(&mut many, query), one);
+        // Each shard sends one sketch of at most 4,096 bytes, plus message overhead.
         assert!(reply(&mut many, query).traffic.bytes < 7 * 4_200);
         // Three standard errors.
         assert!(

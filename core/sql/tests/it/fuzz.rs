@@ -1,7 +1,7 @@
 //! Mutated statements never cause a panic or an internal error.
 
 use shardlab_base::Rng;
-use shardlab_sql::{Cluster, Dialect, Settings};
+use shardlab_sql::{Cluster, Dialect, Settings, SqlState};
 use shardlab_test_scale as scale;
 use shardlab_testkit_sql::{cluster, random, typed};
 
@@ -91,7 +91,8 @@ fn mutated_queries_do_not_panic() {
             match cluster.run(&text) {
                 Ok(_) => accepted += 1,
                 Err(error) => {
-                    assert!(!error.render(&text).contains("planner has lost"), "{text}");
+                    let rendered = error.render(&text);
+                    assert_ne!(error.state, SqlState::InternalError, "{text}\n{rendered}");
                     rejected += 1;
                 }
             }
@@ -100,11 +101,11 @@ fn mutated_queries_do_not_panic() {
     // Guard against a vacuous run in which the parser rejects everything.
     assert!(
         accepted > inputs() / 8 && rejected > inputs() / 8,
-        "{accepted} done, {rejected} refused"
+        "{accepted} accepted, {rejected} rejected"
     );
 }
 
-/// Statements that the generators do not make.
+/// Statements that the generators do not produce.
 const EXTRA_STATEMENTS: [&str; 9] = [
     "create unique index i on t1 ( a , s ) where 6 / b > 1 global",
     "alter table t2 shard by ( a , b ) colocate with t1",
@@ -146,7 +147,8 @@ fn mutated_writes_do_not_panic() {
             match cluster.run(&text) {
                 Ok(_) => accepted += 1,
                 Err(error) => {
-                    assert!(!error.render(&text).contains("planner has lost"), "{text}");
+                    let rendered = error.render(&text);
+                    assert_ne!(error.state, SqlState::InternalError, "{text}\n{rendered}");
                     rejected += 1;
                 }
             }
@@ -154,7 +156,7 @@ fn mutated_writes_do_not_panic() {
     }
     assert!(
         accepted > inputs() / 20 && rejected > inputs() / 20,
-        "{accepted} done, {rejected} refused"
+        "{accepted} accepted, {rejected} rejected"
     );
 }
 
@@ -195,7 +197,7 @@ fn shuffled_ddl_does_not_panic() {
             }
             match cluster.run(&text.join(" ")) {
                 Ok(_) => accepted += 1,
-                Err(error) => assert!(!error.message.contains("has no table"), "{text:?}"),
+                Err(error) => assert!(!error.message.contains("does not exist on this"), "{text:?}"),
             }
         }
     }

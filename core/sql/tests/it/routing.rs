@@ -1,4 +1,4 @@
-//! Statement routing: global indexes, lookups, forced joins, strict mode and resharding.
+//! Statement routing: global indexes, lookups, forced joins, `SET scatter = off` and resharding.
 
 use shardlab_sql::distributed_planner::JoinStrategy;
 use shardlab_sql::gateway::SCATTER_DISABLED_MESSAGE;
@@ -77,6 +77,7 @@ fn forced_join_strategies_agree() {
         let traffic = reply(&mut shop, join).traffic;
         costs.push((traffic.messages / 2, traffic.rows));
     }
+    // (requests, rows transferred) for each strategy, in the order of `JoinStrategy::ALL`.
     assert_eq!(costs, [(2, 3), (9, 401), (9, 10), (9, 3), (17, 803), (2, 3)]);
 }
 
@@ -113,7 +114,7 @@ fn predicates_are_pushed_down() {
         "select count(*) from orders o, users u where u.id = buyer and age = 1 or u.id = buyer and o.id = 2",
         "select count(*) from users u where age > (select count(*) from orders where buyer = u.id)",
     ] {
-        // All pairs would be 320,000.
+        // A nested loop over all 320,000 row pairs would exceed this limit.
         let mut limited = Cluster::new(Settings { work_limit: 10_000, ..Settings::default() });
         reply(&mut limited, &format!("{SHOP}; {text}"));
     }

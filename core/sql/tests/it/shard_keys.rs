@@ -72,14 +72,14 @@ fn colocated_tables_are_joined_in_place_on_the_whole_key() {
 #[test]
 fn invalid_shard_keys_are_rejected() {
     for (by, expected) in [
-        ("(x) colocate with t", "does not match HASH (a, b) of t"),
+        ("(x) colocate with t", "does not match HASH (a, b) of table \"t\""),
         ("(x, s) colocate with t", "does not match"),
-        ("list (x, s) in ((1))", "one column"),
+        ("list (x, s) in ((1))", "single-column shard key"),
         ("range (x, s) at ((1, 'a', 2))", "more values"),
-        ("range (x, s) at ((1, 'a'), (1))", "must be above"),
-        ("hash (x) subpartition by hash (s) subpartitions 0", "1 to 4096"),
-        ("reference subpartition by hash (s) subpartitions 2", "both levels"),
-        ("hash (x, s); alter table u drop s", "is the shard key"),
+        ("range (x, s) at ((1, 'a'), (1))", "strictly increasing"),
+        ("hash (x) subpartition by hash (s) subpartitions 0", "between 1 and 4096"),
+        ("reference subpartition by hash (s) subpartitions 2", "both partitioning levels"),
+        ("hash (x, s); alter table u drop s", "part of the shard key"),
     ] {
         let error = grid("hash (a, b)")
             .run(&format!("create table u (x int, s text) shard by {by}"))
@@ -93,7 +93,7 @@ fn a_partial_index_is_read_only_if_it_has_all_rows_of_a_query() {
     let mut cluster = grid("hash (a)");
     reply(
         &mut cluster,
-        "create index few on t (n) where b = 3; create index half on t (n) where n / 2.0 = 2",
+        "create index b_is_3 on t (n) where b = 3; create index half_n_is_2 on t (n) where n / 2.0 = 2",
     );
     for (filter, count, read) in
         [("b = 3", 10, 10), ("b = 4", 10, 100), ("b = 3 and n = 13", 1, 1), ("n / 2 = 2", 2, 100)]
@@ -102,19 +102,19 @@ fn a_partial_index_is_read_only_if_it_has_all_rows_of_a_query() {
         let found = rows(&mut cluster, &format!("select n from t where {filter}"));
         assert_eq!((found.len(), cluster.work), (count, read), "{filter}");
     }
-    reply(&mut cluster, "create index one on t (n) where n = 5; select a from t where n = 5");
+    reply(&mut cluster, "create index n_is_5 on t (n) where n = 5; select a from t where n = 5");
     assert_eq!(rows(&mut cluster, "select a from t where n = 16"), ["1"]);
 }
 
 #[test]
 fn a_dump_keeps_its_partial_indexes_and_zones() {
     let imported = import_schema(
-        "CREATE TABLE public.u (mail text, gone timestamp with time zone);
-        CREATE UNIQUE INDEX live ON public.u USING btree (mail) WHERE (gone IS NULL);",
+        "CREATE TABLE public.u (mail text, deleted_at timestamp with time zone);
+        CREATE UNIQUE INDEX live ON public.u USING btree (mail) WHERE (deleted_at IS NULL);",
     );
     assert!(imported.warnings.is_empty(), "{:?}", imported.warnings);
     let mut cluster = cluster(3, &imported.sql);
-    let insert = "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning gone";
+    let insert = "insert into u values ('a', '2024-01-01 02:00+02'), ('a', null) returning deleted_at";
     assert_eq!(rows(&mut cluster, insert), ["2024-01-01 00:00:00+00", ""]);
     assert!(cluster.run(insert).is_err());
 }

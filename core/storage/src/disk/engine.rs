@@ -11,15 +11,13 @@ use shardlab_base::hash::tagged;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageOp {
     Get(Key),
-    /// Key and value length in bytes.
     Put(Key, u32),
     Delete(Key),
-    /// Start key and limit.
     Scan(Key, u32),
 }
 
 impl StorageOp {
-    /// The key that it is about, or begins with.
+    /// The target key, or the start key of a scan.
     #[must_use]
     pub fn key(self) -> Key {
         match self {
@@ -55,15 +53,11 @@ pub enum BackgroundEvent {
     /// A write stall began.
     Stalled,
     Resumed,
-    /// Bytes written by a memtable flush.
+    /// A memtable flush completed.
     Flushed(u64),
-    /// Source level and input bytes.
     CompactionStarted(u32, u64),
-    /// Source level and output bytes.
     Compacted(u32, u64),
-    /// Number of pages.
     CheckpointStarted(u32),
-    /// Number of pages.
     Checkpointed(u32),
 }
 
@@ -83,7 +77,7 @@ tagged!(BackgroundEvent {
 pub struct EngineOutput {
     pub changes: Vec<FileChange>,
     pub reads: Vec<BlockRead>,
-    /// Completed operations by ID.
+    /// `(operation ID, response, cost)` of each completed operation.
     pub responses: Vec<(u32, StorageResponse, IoCost)>,
     pub events: Vec<BackgroundEvent>,
 }

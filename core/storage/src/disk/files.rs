@@ -20,6 +20,8 @@ pub const ROOT_FILE: u32 = 0;
 pub const PAGE_FILE: u32 = 1;
 pub const FIRST_DYNAMIC_FILE: u32 = 2;
 
+const BLOCK_HEADER_BYTES: u64 = 8;
+
 #[derive(Clone, Debug)]
 pub enum Block {
     WalRecord(Rc<[Entry]>),
@@ -38,11 +40,11 @@ impl Block {
     #[must_use]
     pub fn bytes(&self) -> u64 {
         match self {
-            Self::WalRecord(entries) | Self::Data(entries) => 8 + entry::bytes(entries),
+            Self::WalRecord(entries) | Self::Data(entries) => BLOCK_HEADER_BYTES + entry::bytes(entries),
             Self::Table(table) => table.footer_bytes(),
             Self::Manifest(manifest) => manifest.bytes(),
             Self::Page(page) => u64::from(page.size),
-            Self::Root(_) => 32,
+            Self::Root(_) => Superblock::BYTES,
             Self::Torn => 0,
         }
     }
@@ -51,7 +53,7 @@ impl Block {
 #[derive(Clone, Debug)]
 pub enum FileChange {
     Write(BlockAddr, Block),
-    /// A file is deleted.
+    /// Deletes the file with this ID.
     Remove(u32),
 }
 
@@ -113,7 +115,7 @@ impl Files {
         }
     }
 
-    /// The first block of a file that is there.
+    /// Address of the file's lowest existing block.
     fn first(&self, file: u32) -> Option<BlockAddr> {
         let (addr, _) = self.blocks.range(BlockAddr { file, block: 0 }..).next()?;
         (addr.file == file).then_some(*addr)

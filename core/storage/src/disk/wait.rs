@@ -7,7 +7,7 @@ use alloc::collections::BTreeMap;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
-/// An operation that is not done yet.
+/// The state of an in-progress operation, kept across block reads.
 #[derive(Clone, Debug)]
 pub struct Task {
     pub op_id: u32,
@@ -32,6 +32,7 @@ impl Task {
 /// In-flight reads; requests for the same block are coalesced.
 #[derive(Clone, Debug, Default)]
 pub struct PendingReads {
+    /// By read ID: the block being read and the tasks waiting for it.
     tasks: BTreeMap<u32, (BlockAddr, Vec<Task>)>,
     next: u32,
 }

@@ -17,7 +17,7 @@ pub struct Wal {
     next_block: u32,
     /// Last assigned sequence number.
     pub seq: u32,
-    /// How many bytes the current file has.
+    /// Size of the active segment.
     pub bytes: u64,
     batch: Vec<Entry>,
     /// Latest non-durable sequence number per key.

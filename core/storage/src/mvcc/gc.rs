@@ -1,5 +1,7 @@
 //! Garbage collection: at or below the watermark only a key's newest version is kept, unless it is
 //! a tombstone.
+//!
+//! A sweep of a key scans its versions at or below the watermark and deletes the obsolete ones.
 
 use super::key::{decode, seek_key};
 use super::{Mvcc, Task, Timestamp};
@@ -20,7 +22,7 @@ impl Mvcc {
         reads.chain(snapshots).fold(self.now, Timestamp::min)
     }
 
-    /// Begins to sweep the keys whose writes the watermark has passed.
+    /// Starts sweeps for keys that were written at or below the watermark.
     pub(super) fn collect_garbage(&mut self) {
         self.gc_watermark = self.gc_watermark.max(self.watermark());
         while let Some((_, key)) = self.written.pop_front_if(|(at, _)| *at <= self.gc_watermark) {
@@ -43,7 +45,7 @@ impl Mvcc {
         }
     }
 
-    /// Removes the garbage among what a sweep has found.
+    /// Deletes the obsolete versions of `key` among the scanned `entries`.
     pub(super) fn sweep(&mut self, key: Key, entries: &[Entry]) {
         let version_count = entries.partition_point(|entry| decode(entry).key == key);
         let is_deleted = version_count > 0 && decode(&entries[0]).len.is_none();

@@ -7,10 +7,10 @@ use crate::disk::{Entry, Key};
 pub type Timestamp = u32;
 
 pub(super) const MAX_TIMESTAMP: Timestamp = u32::MAX >> 1;
-/// The highest key. One is left above it, so that a scan can always step to the next.
+/// The highest user key; `KEY_MAX + 1` must still be encodable as the resume key of a scan.
 pub(super) const KEY_MAX: Key = u32::MAX as Key - 1;
 
-/// The first entry from this engine key on is the version visible at `at`, if it belongs to `key`.
+/// The engine key to seek to for the newest version of `key` at or below `read_ts`.
 pub(super) fn seek_key(key: Key, at: Timestamp) -> Key {
     key << 32 | Key::from(MAX_TIMESTAMP - at) << 1
 }
@@ -20,7 +20,7 @@ pub(super) fn encode(version: &Entry) -> Key {
     seek_key(version.key, version.seq) | Key::from(version.len.is_none())
 }
 
-/// The version that an entry of the engine holds.
+/// Converts an engine entry to a version: the user key, with the timestamp in `seq`.
 pub(super) fn decode(entry: &Entry) -> Entry {
     let len = entry.len.filter(|_| entry.key & 1 == 0);
     Entry { key: entry.key >> 32, seq: MAX_TIMESTAMP - (entry.key as u32 >> 1), len }

@@ -24,14 +24,15 @@ use read::SnapshotRead;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum MvccError {
-    /// A read below the watermark, or a write that is not above all others.
+    /// A read below the GC watermark, or a write at or below the latest write's timestamp.
     TooOld,
-    /// A read above the last acknowledged write, or a write beyond the last timestamp.
+    /// A read above the last acknowledged write, or a write above `MAX_TIMESTAMP`.
     TooNew,
     /// The key leaves no room for a timestamp.
     KeyOutOfRange,
 }
 
+/// The purpose of an in-flight engine operation.
 #[derive(Clone, Debug)]
 enum Task {
     Read(SnapshotRead),
@@ -45,16 +46,17 @@ enum Task {
 pub struct Mvcc {
     /// The timestamp of the last acknowledged write.
     now: Timestamp,
-    /// Versions that were replaced up to this timestamp may be gone.
+    /// Versions superseded at or below this timestamp may have been collected.
     gc_watermark: Timestamp,
     snapshots: Vec<Timestamp>,
     /// Unacknowledged writes, oldest first: operation ID, version, and cost once durable.
     writes: VecDeque<(u32, Entry, Option<IoCost>)>,
     /// Acknowledged writes above the watermark.
     written: VecDeque<(Timestamp, Key)>,
+    /// The set of keys that may have obsolete versions.
     gc_pending: BTreeMap<Key, ()>,
     cursor: Key,
-    /// Outstanding operations per key being swept.
+    /// Outstanding GC operations for each key that is being collected.
     sweeps: BTreeMap<Key, u32>,
     tasks: BTreeMap<u32, Task>,
     last_op_id: u32,
@@ -62,7 +64,7 @@ pub struct Mvcc {
     /// Number of engine batches combined into each in-flight batch.
     batches: VecDeque<u32>,
     versions: u64,
-    /// Planted bug.
+    /// Planted bug: open snapshots do not hold back the GC watermark.
     ignores_snapshots: bool,
 }
 
@@ -91,19 +93,19 @@ impl Mvcc {
         self.now
     }
 
-    /// How many versions the engine holds.
+    /// Number of stored versions.
     #[must_use]
     pub fn versions(&self) -> u64 {
         self.versions
     }
 
-    /// Opens a snapshot of all that is acknowledged.
+    /// Opens a snapshot of all acknowledged writes.
     pub fn snapshot(&mut self) -> Timestamp {
         self.snapshots.push(self.now);
         self.now
     }
 
-    /// Closes a snapshot; what only it could see is collected.
+    /// Releases a snapshot, allowing versions visible only to it to be collected.
     pub fn release(&mut self, engine: &mut DiskEngine, snapshot: Timestamp) -> EngineOutput {
         if let Some(at) = self.snapshots.iter().position(|it| *it == snapshot) {
             self.snapshots.swap_remove(at);
@@ -111,8 +113,8 @@ impl Mvcc {
         self.run(engine, 0, EngineOutput::default())
     }
 
-    /// Starts an operation. Without `at`, reads see all acknowledged writes and writes take the
-    /// next timestamp.
+    /// Starts an operation. Without a `timestamp`, reads see all acknowledged writes and writes
+    /// take the next timestamp.
     pub fn submit(
         &mut self,
         engine: &mut DiskEngine,
@@ -170,9 +172,9 @@ impl Mvcc {
     ) -> Result<(), MvccError> {
         let last = self.writes.back().map_or(self.now, |(_, version, _)| version.seq);
         let seq = match at.unwrap_or(last + 1) {
-            at if at <= last => return Err(MvccError::TooOld),
-            at if at > key::MAX_TIMESTAMP => return Err(MvccError::TooNew),
-            at => at,
+            ts if ts <= last => return Err(MvccError::TooOld),
+            ts if ts > key::MAX_TIMESTAMP => return Err(MvccError::TooNew),
+            ts => ts,
         };
         let version = Entry { key, seq, len };
         self.writes.push_back((op_id, version, None));

@@ -1,4 +1,4 @@
-//! Model-based MVCC tests with crashes, and TinyKV's read cases (TX1).
+//! Model-based MVCC tests with crashes, plus read cases adapted from TinyKV's transaction tests.
 
 use super::key::{KEY_MAX, MAX_TIMESTAMP, decode, encode};
 use super::{Mvcc, MvccError, Timestamp};
@@ -25,7 +25,7 @@ struct Harness {
     reads: Vec<BlockRead>,
     /// All acknowledged versions, the oldest first.
     history: Vec<Entry>,
-    /// Operations without an answer, each with the timestamp at which it reads.
+    /// In-flight operations by ID, with their read timestamps.
     pending: BTreeMap<u32, (StorageOp, Timestamp)>,
     last: Option<StorageResponse>,
 }
@@ -80,7 +80,7 @@ impl Harness {
         self.in_flight.extend(Some(out.changes).filter(|it| !it.is_empty()));
         self.reads.extend(out.reads);
         for (op_id, answer, _) in out.responses {
-            match (self.pending.remove(&op_id).expect("one answer"), &answer) {
+            match (self.pending.remove(&op_id).expect("duplicate or unsolicited response"), &answer) {
                 ((StorageOp::Get(key), at), _) => {
                     assert_eq!(answer, StorageResponse::Found(self.model_get(key, at)));
                 }
@@ -156,17 +156,17 @@ fn reads_match_model_and_gc_completes() {
             (Harness::open(config, Files::default()), Rng::derive(seed, 8));
         let mut snapshots = Vec::new();
         for round in 1..=1_500 {
-            // One key is hot, so that it has more versions than a sweep takes at once.
+            // Key 7 is hot, so that its versions exceed one GC scan batch.
             let key = if rng.bernoulli(300_000) { 7 } else { rng.below(KEYS) };
             let at = snapshots.get(rng.below(3) as usize).copied();
             match rng.below(100) {
                 0..35 => {
-                    harness.submit(StorageOp::Put(key, rng.below(20) as u32), None).expect("taken");
+                    harness.submit(StorageOp::Put(key, rng.below(20) as u32), None).expect("the operation should be accepted");
                 }
-                35..50 => harness.submit(StorageOp::Delete(key), None).expect("taken"),
-                50..75 => harness.submit(StorageOp::Get(key), at).expect("taken"),
+                35..50 => harness.submit(StorageOp::Delete(key), None).expect("the operation should be accepted"),
+                50..75 => harness.submit(StorageOp::Get(key), at).expect("the operation should be accepted"),
                 75..97 => {
-                    harness.submit(StorageOp::Scan(key, rng.below(9) as u32), at).expect("taken");
+                    harness.submit(StorageOp::Scan(key, rng.below(9) as u32), at).expect("the operation should be accepted");
                 }
                 97 => snapshots.push(harness.mvcc.snapshot()),
                 _ if snapshots.is_empty() => {}
@@ -203,13 +203,14 @@ fn scan_key_version_encoding() {
     }
 }
 
-/// Key 2 is written at 10 and 30; key 4 at 20, deleted at 40 and written at 60; key 6 at 50. A snapshot keeps all of it.
+/// Key 2 is written at timestamps 10 and 30. Key 4 is written at 20, deleted at 40 and rewritten at
+/// 60. Key 6 is written at 50. A snapshot at 0 prevents garbage collection.
 fn written(config: EngineConfig) -> Harness {
     let mut harness = Harness::open(config, Files::default());
     harness.mvcc.snapshot();
     let put = |key| StorageOp::Put(key, 1);
     for (at, op) in (1..).zip([put(2), put(4), put(2), StorageOp::Delete(4), put(6), put(4)]) {
-        harness.submit(op, Some(10 * at)).expect("taken");
+        harness.submit(op, Some(10 * at)).expect("the operation should be accepted");
     }
     harness.run_until_idle();
     harness
@@ -230,9 +231,9 @@ fn rejects_out_of_range_operations() {
 }
 
 /// The timestamps of the versions that a read finds.
-fn found(config: EngineConfig, op: StorageOp, at: Timestamp) -> Vec<Timestamp> {
+fn visible_timestamps(config: EngineConfig, op: StorageOp, at: Timestamp) -> Vec<Timestamp> {
     let mut harness = written(config);
-    harness.submit(op, Some(at)).expect("taken");
+    harness.submit(op, Some(at)).expect("the operation should be accepted");
     harness.run_until_idle();
     match harness.last {
         Some(StorageResponse::Found(found)) => found.iter().map(|it| it.seq).collect(),
@@ -241,12 +242,13 @@ fn found(config: EngineConfig, op: StorageOp, at: Timestamp) -> Vec<Timestamp> {
     }
 }
 
+/// Defines tests of the form `name: operation, read timestamp => expected version timestamps`.
 macro_rules! reads {
     ($($name:ident: $op:expr, $($at:literal => $found:expr),*;)*) => {$(
         #[test]
         fn $name() {
             for (_, config) in configs() {
-                $(assert_eq!(found(config, $op, $at), Vec::<Timestamp>::from($found));)*
+                $(assert_eq!(visible_timestamps(config, $op, $at), Vec::<Timestamp>::from($found));)*
             }
         }
     )*};

@@ -23,6 +23,6 @@ fn warns_when_drift_makes_lease_unsafe() {
         let (_, diagnostics) = parse(LABS, &format!("{text}\n"));
         let found = diagnostics.iter().find(|it| it.message.contains("can last"));
         assert_eq!(found.map(|it| it.line), line, "{text}: {diagnostics:?}");
-        assert!(found.is_none_or(|it| it.is_warning), "it is no error");
+        assert!(found.is_none_or(|it| it.is_warning), "excess drift should be a warning, not an error");
     }
 }

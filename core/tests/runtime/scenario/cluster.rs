@@ -28,35 +28,35 @@ fn key_holding_clusters_are_numbered_first() {
 fn count_after_keyword_suggests_correct_order() {
     for text in ["ring replicas 3", "ring 4 nodes, replicas 3"] {
         let (_, diagnostics) = parse(LABS, text);
-        assert_eq!(diagnostics[0].message, "The number comes first: 3 replicas.", "{text}");
+        assert_eq!(diagnostics[0].message, "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?", "{text}");
     }
 }
 
 #[test]
 fn invalid_clusters_are_diagnosed() {
     for (text, expected) in [
-        ("ids", "Which kind"),
-        ("ids a: guid", "There is no kind of id"),
+        ("ids", "expected an ID scheme"),
+        ("ids a: guid", "unknown ID scheme"),
         ("ids snowflak", "snowflake"),
         ("ids ulid, 0 nodes", "1 to"),
         ("ids ulid, 1001 nodes", "1000"),
-        ("ids ulid, 0/s", "more than 0/s"),
+        ("ids ulid, 0/s", "above 0/s"),
         ("ids ulid, pages of 0", "2 to"),
-        ("ids ulid, backwards", "Refuse, wait"),
-        ("ids ulid, backwards sleep", "There is no way"),
+        ("ids ulid, backwards", "expected one of `refuse`, `wait`, `trust`"),
+        ("ids ulid, backwards sleep", "unknown clock regression policy"),
         ("ids ulid, 7 apples", "apples"),
         ("ids ulid, 100001 ids", "100000"),
-        ("ids ulid, 60000 ids\nids b: ulid, 60000 ids", "in all"),
+        ("ids ulid, 60000 ids\nids b: ulid, 60000 ids", "in total"),
         ("ids ulid\nids uuidv4", "need names"),
         ("ring a: 3 nodes\nids a: ulid", "already"),
-        ("at 1s ids ulid", "set up"),
-        ("at 1s bounded 3 nodes", "set up"),
+        ("at 1s ids ulid", "is a declaration"),
+        ("at 1s bounded 3 nodes", "is a declaration"),
         ("bounded 3 nodes", "only a placement analysis"),
         ("place a: raft, 3 nodes", "strategy"),
     ] {
         let (_, diagnostics) = parse(LABS, text);
         assert!(
-            diagnostics.iter().any(|p| p.message.contains(expected)),
+            diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"
         );
     }

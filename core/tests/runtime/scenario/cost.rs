@@ -51,7 +51,7 @@ fn high_cost_within_limit_is_accepted() {
 #[test]
 fn warns_about_excessive_repetition() {
     let (_, diagnostics) =
-        parse(LABS, "ring 3 nodes\nend 60s\nevery 1ms from 1s until 60s say \"x\"");
+        parse(LABS, "ring 3 nodes\nend 60s\nevery 1ms from 1s until 60s caption \"x\"");
     assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
     assert!(diagnostics[0].message.contains("59001 times"), "{diagnostics:?}");
 }

@@ -35,20 +35,21 @@ fn metric_names_accept_spaces() {
 #[test]
 fn invalid_metrics_get_suggestions() {
     for (assertion, message) in [
-        ("staleness p98 < 2ms", "There is no measure \"p98\". Did you mean \"p99\"?"),
+        ("staleness p98 < 2ms", "unknown metric `p98`; did you mean `p99`?"),
         (
             "staleness worst < 2ms",
-            "There is no measure \"worst\". Some that there are: p50, p99, p999, max.",
+            "unknown metric `worst`; expected one of: p50, p99, p999, max",
         ),
         (
-            "stored = 3",
-            "stored is a law, not a measure: it holds or does not. Such as: expect stored",
+            "majority-durable = 3",
+            "expected a metric, found invariant `majority-durable`; write `expect majority-durable` without a \
+             comparison",
         ),
-        ("read < 2ms", "There is no measure \"read\"."),
-        ("staleness p99", "How should staleness-p99 be? Such as: staleness-p99 = 0"),
-        ("staleness p99 < 200", "staleness-p99 is a time, such as 200ms."),
-        ("staleness in 0..20", "staleness is a time, such as 200ms."),
-        ("messages per read < 6ms", "messages-per-read is not a time."),
+        ("read < 2ms", "unknown metric `read`"),
+        ("staleness p99", "expected a comparison, such as `staleness-p99 = 0`, found end of line"),
+        ("staleness p99 < 200", "`staleness-p99` is a duration; add a time unit, as in `200ms`"),
+        ("staleness in 0..20", "`staleness` is a duration; add a time unit, as in `200ms`"),
+        ("messages per read < 6ms", "`messages-per-read` is not a duration; remove the time unit"),
     ] {
         let (item, diagnostics) = parse_assertion(assertion);
         assert!(item.is_none() && diagnostics.len() == 1, "{assertion}: {diagnostics:?}");

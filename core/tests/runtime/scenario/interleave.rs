@@ -3,7 +3,7 @@ use shardlab::scenario::interleave::*;
 use shardlab::scenario::parse;
 use std::collections::BTreeSet;
 
-const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: write x = 2\nt2: read x\n\
+const TEXT: &str = "database x = 1\nt1: read x\nafter 0ms caption \"Now.\"\nt1: write x = 2\nt2: read x\n\
                     t1: commit\nt2: commit\nend 8s\nexpect serializable\n";
 
 #[test]
@@ -14,12 +14,12 @@ fn enumerates_each_interleaving_once() {
     assert_eq!(texts.len(), 10);
     for text in texts.iter() {
         assert!(text.starts_with("database x = 1\nt") && text.ends_with("\nend 8s\n"), "{text}");
-        let position = |line: &str| text.find(line).expect("it is there");
+        let position = |line: &str| text.find(line).expect("every step should be present");
         assert!(
             position("t1: read x") < position("t1: write")
                 && position("t1: write") < position("t1: c")
         );
-        assert!(position("t2: read x") < position("t2: commit") && !text.contains("say"));
+        assert!(position("t2: read x") < position("t2: commit") && !text.contains("caption"));
         assert_eq!(parse(LABS, text).1, []);
     }
 }

@@ -1,3 +1,4 @@
+mod aliases;
 mod clock;
 mod cluster;
 mod cost;

@@ -5,11 +5,11 @@ use shardlab::scenario::parse;
 fn warns_about_ineffective_faults() {
     for (cluster, faults, ineffective) in [
         ("raft 3 nodes", "crash jump skew", &["jump", "skew"] as &[&str]),
-        ("ring 3 nodes, 2 replicas", "jump skew wipe cut double join leave", &[]),
+        ("ring 3 nodes, 2 replicas", "jump skew wipe partition replay join leave", &[]),
         ("ring 3 nodes", "wipe corrupt lie crash", &["wipe", "corrupt", "lie"]),
         ("raft 2 nodes", "wipe tear", &["wipe"]),
-        ("raft 1 nodes", "wipe cut transfer members", &["wipe", "cut", "transfer", "members"]),
-        ("ring 1 nodes", "one-way double pause", &["one-way", "double"]),
+        ("raft 1 nodes", "wipe partition transfer members", &["wipe", "partition", "transfer", "members"]),
+        ("ring 1 nodes", "one-way replay pause", &["one-way", "replay"]),
         ("ring 3 nodes", "leave crash", &["leave"]),
         ("quorum 3 nodes", "leave crash", &["leave"]),
         ("raft 3 nodes", "lie slow", &["lie"]),
@@ -38,7 +38,7 @@ fn warns_about_ineffective_faults() {
     let (_, diagnostics) =
         parse(LABS, "ids a: ulid, 2 nodes, 10/s each, 9 ids\nnemesis jump, until 9s\nend 20s\n");
     assert!(diagnostics.len() == 1 && diagnostics[0].is_warning, "{diagnostics:?}");
-    assert!(diagnostics[0].message.starts_with("Nothing happens"), "{diagnostics:?}");
+    assert!(diagnostics[0].message.starts_with("nemesis has no effect"), "{diagnostics:?}");
 }
 
 #[test]
@@ -47,13 +47,13 @@ fn ineffective_faults_expand_to_nothing() {
         ("ring 3 nodes", "wipe"),
         ("ring 3 nodes", "leave"),
         ("quorum 3 nodes", "leave"),
-        ("raft 1 nodes", "cut"),
-        ("ring 1 nodes", "double"),
+        ("raft 1 nodes", "partition"),
+        ("ring 1 nodes", "replay"),
     ] {
         for seed in 1..20 {
             let text = format!("seed {seed}\n{cluster}\nnemesis {fault}, every 200ms\nend 30s\n");
             let out = shardlab::scenario::nemesis::expand_source(LABS, &text)
-                .expect("there is a nemesis");
+                .expect("scenario should have a nemesis");
             assert!(!out.lines().any(|line| line.starts_with("at ")), "{out}");
         }
     }

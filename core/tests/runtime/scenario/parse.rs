@@ -83,9 +83,9 @@ fn none_resets_every_option() {
 #[test]
 fn repeated_diagnostics_are_deduplicated() {
     for (text, expected) in [
-        ("ring 3 nodes\nnemesis transfer campaign, every 10ms", "Only the nodes of a \"raft\""),
-        ("raft 3 nodes\nend 2s\nnemesis crash, every 10ms", "will not happen"),
-        ("ring 3 nodes\ncrash n9 n9", "Nothing is called"),
+        ("ring 3 nodes\nnemesis transfer campaign, every 10ms", "requires a `raft` cluster"),
+        ("raft 3 nodes\nend 2s\nnemesis crash, every 10ms", "will not execute"),
+        ("ring 3 nodes\ncrash n9 n9", "unknown name"),
     ] {
         let (scenario, diagnostics) = parse(LABS, text);
         assert!(scenario.statements.len() > 5 || text.contains("n9"), "{text}");
@@ -96,7 +96,7 @@ fn repeated_diagnostics_are_deduplicated() {
 
 #[test]
 fn statement_with_bidi_override_is_rejected() {
-    let text = "title  שלום\nseed 7\nat 1s say \"a \u{202e}b\"\nat 2s say \"مرحبا\"\n";
+    let text = "title  שלום\nseed 7\nat 1s caption \"a \u{202e}b\"\nat 2s caption \"مرحبا\"\n";
     let (scenario, diagnostics) = parse(LABS, text);
     assert_eq!((scenario.title.as_str(), scenario.statements.len()), ("שלום", 1));
     assert_eq!(diagnostics.iter().map(|it| it.line).collect::<Vec<_>>(), [3]);

@@ -14,7 +14,7 @@ const PREAMBLES: [&str; 10] = [
     "ids a: ulid, 2 nodes, 10/s each, 100 ids\n",
     "directory 3 nodes\nload 10 keys \"{tenant}:{n}\"\n",
     "quorum 5 nodes, 3 replicas\n",
-    "shards 5 machines, 3 regions, balance apart\n",
+    "shards 5 machines, 3 regions, balance group-per-shard\n",
 ];
 
 #[test]
@@ -27,8 +27,8 @@ fn search_matches_keyword_description_and_section() {
             .collect()
     };
     assert!(search("LEASE ").contains(&"lease"));
-    assert_eq!(search("without a word"), ["crash"]);
-    assert!(search("laws").contains(&"durable"));
+    assert_eq!(search("names the current leader"), ["crash"]);
+    assert!(search("invariants").contains(&"durable"));
     assert!(search("no such word at all").is_empty());
     assert_eq!(
         search("").len(),
@@ -40,12 +40,12 @@ fn search_matches_keyword_description_and_section() {
 fn percentiles_document_their_error() {
     let meaning = |word: &str| {
         let mut all = reference(LABS).into_iter().flat_map(|item| item.entries);
-        all.rfind(|item| item.keyword == word).expect("a measure").description
+        all.rfind(|item| item.keyword == word).expect("metric should be documented").description
     };
     for (word, plain) in metrics(LABS) {
         let is_bucketed =
             word.split('-').any(|part| matches!(part, "p50" | "p99" | "p999" | "max"));
-        assert_eq!(meaning(word).ends_with("up to 3.1 % too long"), is_bucketed, "{word}");
+        assert_eq!(meaning(word).ends_with("up to 3.1 % too high"), is_bucketed, "{word}");
         assert!(!is_bucketed || meaning(word).starts_with(plain), "{word}");
     }
 }
@@ -53,8 +53,8 @@ fn percentiles_document_their_error() {
 #[test]
 fn every_command_is_listed_once() {
     let sections = reference(LABS);
-    let statements = sections.iter().take_while(|section| section.title != "What clients do");
-    let commands = sections.iter().filter(|it| it.title == "What one kind of cluster understands");
+    let statements = sections.iter().take_while(|section| section.title != "Client operations");
+    let commands = sections.iter().filter(|it| it.title == "Lab-specific commands");
     let mut listed =
         Vec::from_iter(statements.chain(commands).flat_map(|it| &it.entries).map(|it| it.keyword));
     let mut expected = Vec::from_iter(statement_keywords(LABS).map(|(word, _)| word));

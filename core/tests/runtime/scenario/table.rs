@@ -14,32 +14,31 @@ fn parses_table_definition() {
     assert_eq!(users.queries.len(), 2);
 }
 
-use std::vec;
 
 #[test]
 fn invalid_tables_are_diagnosed() {
     let table = "table t: id 8B, a 4B\n";
     for (text, expected) in [
-        ("table", "missing"),
-        ("table t", "named so"),
+        ("table", "found end of line"),
+        ("table t", "expected `:`"),
         ("table t:", "column"),
-        ("table t: id", "size of a column"),
+        ("table t: id", "column size"),
         ("table t: id 8B, id 4B", "already"),
         ("table t: 5 apples", "rows"),
-        ("table t: 5 rows", "its key"),
-        ("table t: id 8B, pages of 5GB", "size of a page"),
-        ("query t: 80% a", "no table"),
+        ("table t: 5 rows", "key column"),
+        ("table t: id 8B, pages of 5GB", "page size"),
+        ("query t: 80% a", "unknown table"),
         ("table t: id 8B, a 4B\nquery t: 80% b", "no column"),
-        ("table t: id 8B, a 4B\nquery t: 80%", "Which columns"),
-        ("table t: id 8B, a 4B\nquery t: a", "share"),
+        ("table t: id 8B, a 4B\nquery t: 80%", "expected column names"),
+        ("table t: id 8B, a 4B\nquery t: a", "percentage"),
         ("table t: id 8B, a 4B\ngroups t: a | a", "two groups"),
-        ("table t: id 8B, a 4B\ngroups t: a |", "Which columns"),
+        ("table t: id 8B, a 4B\ngroups t: a |", "expected column names"),
         ("table t: id 8B, a 4B\nquery t: 80% a", "80.00%"),
         ("table t: id 8B\ntable t: id 8B", "already"),
     ] {
         let (_, diagnostics) = parse(LABS, text);
         assert!(
-            diagnostics.iter().any(|p| p.message.contains(expected)),
+            diagnostics.iter().any(|diagnostic| diagnostic.message.contains(expected)),
             "{text}: {diagnostics:?}"
         );
     }

@@ -43,10 +43,10 @@ fn substitutes_value_before_or_after_keyword() {
 #[test]
 fn invalid_vary_is_diagnosed() {
     for (text, expected) in [
-        ("ring 3 nodes\nvary clients 1 2", "Nothing in this text has \"clients\""),
-        ("ring 3 nodes\nvary nodes 1", "Write two or more"),
-        ("ring 3 nodes\nvary nodes 1 2\nvary nodes 1 2", "One quantity"),
-        ("ring 3 nodes\nvary", "what varies"),
+        ("ring 3 nodes\nvary clients 1 2", "parameter `clients` does not occur"),
+        ("ring 3 nodes\nvary nodes 1", "at least two values"),
+        ("ring 3 nodes\nvary nodes 1 2\nvary nodes 1 2", "only one `vary`"),
+        ("ring 3 nodes\nvary", "expected a parameter"),
     ] {
         let (_, diagnostics) = shardlab::scenario::parse(LABS, text);
         assert!(

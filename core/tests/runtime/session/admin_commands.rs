@@ -6,16 +6,16 @@ use super::*;
 fn last_voter_leave_is_rejected_once() {
     let session = run_to_end("raft 1 node\nend 5s\nat 2s leave n1\n");
     let notes = session.lanes().notes;
-    let messages: Vec<_> = notes.iter().filter(|mark| mark.text.contains("nobody would")).collect();
+    let messages: Vec<_> = notes.iter().filter(|mark| mark.text.contains("leave no voters")).collect();
     assert_eq!(messages.len(), 1, "{notes:?}");
-    assert_eq!(messages[0].text, "n1 does not do it: nobody would be left to vote");
+    assert_eq!(messages[0].text, "n1 rejects the command: the change would leave no voters");
 }
 
 #[test]
 fn each_invalid_command_is_rejected() {
     let text = "raft 3 nodes, 1 learner\nend 5s\nat 2s transfer leader to n4\nat 3s transfer leader to n4\n";
     let notes = run_to_end(text).lanes().notes;
-    let messages = notes.iter().filter(|mark| mark.text.contains("that node has no vote"));
+    let messages = notes.iter().filter(|mark| mark.text.contains("the node is not a voter"));
     assert_eq!(messages.count(), 2, "{notes:?}");
 }
 
@@ -31,7 +31,7 @@ fn fixed_membership_labs_warn_on_join_and_leave() {
     ] {
         let session = run_to_end(&format!("end 2s\n{text}"));
         let warned =
-            session.diagnostics().iter().any(|it| it.message.contains("neither come nor go"));
+            session.diagnostics().iter().any(|it| it.message.contains("membership and weights are fixed"));
         assert_eq!(warned, expect_warning, "{text}");
     }
     let may_leave = |text: &str| -> Vec<String> {
@@ -50,9 +50,9 @@ fn leave_waits_for_crashed_node() {
     assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)));
     session.seek(Time(7_500_000));
     let nodes = session.snapshot().nodes;
-    let controller = nodes.iter().find(|node| node.name == "controller").expect("it has one");
-    let next = controller.state.iter().find(|(label, _)| label == "Next");
-    assert_eq!(next.map(|(_, value)| &**value), Some("n2 leaves (waits for n2)"));
+    let controller = nodes.iter().find(|node| node.name == "controller").expect("ring should have a controller");
+    let next = controller.state.iter().find(|(label, _)| label == "Queued tasks");
+    assert_eq!(next.map(|(_, value)| &**value), Some("n2 leaves (blocked by n2)"));
     // With replication, other replicas supply the data.
     let replicated =
         text.replace("ring 3 nodes", "ring 4 nodes, 2 replicas").replace("at 8s restart n2\n", "");
@@ -68,7 +68,8 @@ fn move_treats_number_as_shard_id() {
         let session = run_to_end(&text);
         let all = session.events(0, session.seq_after(session.end()));
         all.into_iter()
-            .find_map(|event| event.text.split_once(" is laid on").map(|it| String::from(it.0)))
+            .filter(|event| event.kind == "configured")
+            .find_map(|event| event.text.strip_suffix(" to g2").map(String::from))
     };
     let [by_number, by_name] = [moved("0"), moved("s0")];
     assert!(by_number.as_ref().is_some_and(|message| message.ends_with("s0")), "{by_number:?}");

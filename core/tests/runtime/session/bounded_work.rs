@@ -24,8 +24,12 @@ const EXPENSIVE_SCENARIOS: [&str; 9] = [
     "place a: rendezvous, 200 nodes\nplace b: multiprobe, 200 nodes, 100 probes\nload 20000 keys \"user:{n}\"\nat 1s leave n1 n2 n3 n4\n",
 ];
 
-/// 400 events, plus slightly more than one seek slice each for the simulation front and the view.
-const MAX_WORK_PER_CALL: u64 = 400 * 64 + 2 * 4_000_000 + 2 * 500_000;
+/// Work units charged for one event.
+const WORK_PER_EVENT: u64 = 64;
+/// The work budget of one seek slice, plus the amount by which a slice may overrun it.
+const MAX_WORK_PER_SLICE: u64 = 4_000_000 + 500_000;
+/// 400 events, plus one slice each for the frontier (the furthest simulated state) and the view.
+const MAX_WORK_PER_CALL: u64 = 400 * WORK_PER_EVENT + 2 * MAX_WORK_PER_SLICE;
 
 fn work_done(session: &Session) -> u64 {
     session.timeline().frontier().work()
@@ -37,7 +41,7 @@ fn compute_does_bounded_work_per_call() {
     for text in EXPENSIVE_SCENARIOS {
         let mut incremental = Session::open_incremental(LABS, text);
         assert!(incremental.diagnostics().is_empty(), "{text}{:?}", incremental.diagnostics());
-        assert!(incremental.startup_progress().is_some(), "it is long: {text}");
+        assert!(incremental.startup_progress().is_some(), "startup should be incremental: {text}");
         assert_eq!(work_done(&incremental), 0);
         // The UI may query the session at any time.
         let _ = (

@@ -30,12 +30,12 @@ fn fake_sync_loses_data_only_on_crash() {
 fn stored_is_untested_with_fake_syncs() {
     let verdict_with = |disk_options: &str| {
         let text = format!(
-            "raft 3 nodes\n{disk_options}end 4s\nat 1s c1: put x 1\nat 2s c1: put y 2\nexpect stored\n"
+            "raft 3 nodes\n{disk_options}end 4s\nat 1s c1: put x 1\nat 2s c1: put y 2\nexpect majority-durable\n"
         );
-        run_to_end(&text).verdicts().pop().expect("one is expected")
+        run_to_end(&text).verdicts().pop().expect("scenario should have a verdict")
     };
     assert_eq!(verdict_with("").holds, Some(true));
     let lying = verdict_with("disk lie 2s\n");
     assert!(lying.is_untested(), "{lying:?}");
-    assert!(lying.reason.contains("disks could show which do not lie"), "{}", lying.reason);
+    assert!(lying.reason.contains("checked against fault-free disks"), "{}", lying.reason);
 }

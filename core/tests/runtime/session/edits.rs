@@ -6,32 +6,38 @@ use shardlab::scenario;
 use shardlab::session::script::Script;
 use shardlab::session::*;
 
+/// The first this many `LINE_TEMPLATES` are timed or triggered statements.
+const TIMED_TEMPLATE_COUNT: u64 = 19;
+/// Lines of a random scenario that precede its first timed statement.
+const HEADER_LINES: usize = 6;
+
+/// `{t}` is a random time, `{d}` a random delay and `{n}` a number from 1 to 3.
 const LINE_TEMPLATES: [&str; 26] = [
     "at {t} crash n{n}",
     "at {t} restart n{n}",
     "at {t} pause n{n}",
     "at {t} resume n{n}",
-    "at {t} cut n{n}",
+    "at {t} partition n{n}",
     "at {t} heal",
     "at {t} slow n{n} 4x",
-    "at {t} say \"at {t}\"",
+    "at {t} caption \"at {t}\"",
     "at {t} c9: put \"user:{n}\" {n}",
-    "every 400ms from {t} until {t} say \"tick {n}\"",
-    "every 900ms from {t} say \"tock {n}\"",
+    "every 400ms from {t} until {t} caption \"tick {n}\"",
+    "every 900ms from {t} caption \"tock {n}\"",
     "every 700ms from {t} until {t} c8: get \"user:{n}\"",
-    "when n{n} crashed say \"down {n}\"",
-    "when crashed again say \"one is down\"\nafter {d} restart n{n}",
-    "when n{n} crashed\tsay \"first\"\nafter {d} say \"second\"\nafter {d} say \"third\"",
-    "when restarted again say \"one is up\"\nafter {d} say \"still up\"",
-    "when paused again say \"one stands\"\nafter {d} resume n{n}",
+    "when n{n} crashed caption \"down {n}\"",
+    "when crashed again caption \"node crashed\"\nafter {d} restart n{n}",
+    "when n{n} crashed\tsay \"first\"\nafter {d} caption \"second\"\nafter {d} caption \"third\"",
+    "when restarted again caption \"node restarted\"\nafter {d} caption \"still up\"",
+    "when paused again caption \"node paused\"\nafter {d} resume n{n}",
     "when n{n} restarted c7: put \"user:{n}\" 7",
-    "at {t} say \"before\"\nafter {d} say \"behind\"",
+    "at {t} caption \"before\"\nafter {d} caption \"later\"",
     "disk n{n} sync 2ms",
     "skew n{n} 20ms",
-    "# nothing",
-    "summary  Another one",
+    "# comment",
+    "summary  Edited summary",
     "nemesis  crash pause, every 200ms..900ms, lasting 100ms..700ms, from {t}, until 4s",
-    "nemesis  cut lose, every 300ms..1s, lasting 100ms..700ms, until 3s",
+    "nemesis  partition lose, every 300ms..1s, lasting 100ms..700ms, until 3s",
     "expect   failed < {n}",
 ];
 
@@ -39,7 +45,7 @@ fn random_line(rng: &mut Rng) -> String {
     // Prefer timed statements, whose edits let the session reuse a prefix of the run.
     let at = match rng.below(4) {
         0 => rng.below(LINE_TEMPLATES.len() as u64),
-        _ => rng.below(19),
+        _ => rng.below(TIMED_TEMPLATE_COUNT),
     };
     let mut text = String::from(LINE_TEMPLATES[at as usize]).replace('\t', " ");
     while let Some((before, rest)) = text.split_once('{') {
@@ -61,11 +67,11 @@ fn random_scenario(rng: &mut Rng) -> Vec<String> {
     };
     let header = format!(
         "title Edits\nseed {}\nend 5s\n{cluster}\nload 40 keys \"user:{{n}}\", values 20B\n\
-         traffic c: 500/s, 70% get 30% put, 3 clients\nat 4.9s say \"late\"",
+         traffic c: 500/s, 70% get 30% put, 3 clients\nat 4.9s caption \"late\"",
         rng.below(1_000)
     );
     let mut lines: Vec<String> = header.lines().map(String::from).collect();
-    let usual = ["when crashed again say \"down\"", "after 900ms restart n2", "at 2s crash n2"];
+    let usual = ["when crashed again caption \"down\"", "after 900ms restart n2", "at 2s crash n2"];
     lines.extend(usual.map(String::from));
     for _ in 0..rng.between(3, 10) {
         lines.push(random_line(rng));
@@ -78,12 +84,12 @@ fn random_scenario(rng: &mut Rng) -> Vec<String> {
 fn random_edit(rng: &mut Rng, lines: &[String]) -> Vec<String> {
     let mut lines = lines.to_vec();
     // Leave the header alone: changing it would discard the whole run.
-    let position = |rng: &mut Rng, len: usize| 6 + rng.below(len as u64 - 6) as usize;
+    let position = |rng: &mut Rng, len: usize| HEADER_LINES + rng.below((len - HEADER_LINES) as u64) as usize;
     for _ in 0..rng.between(1, 2) {
         let at = position(rng, lines.len());
         match rng.below(4) {
             0 => lines.insert(at, random_line(rng)),
-            1 if lines.len() > 7 => drop(lines.remove(at)),
+            1 if lines.len() > HEADER_LINES + 1 => drop(lines.remove(at)),
             2 => lines[at] = random_line(rng),
             _ => {
                 let other = position(rng, lines.len());
@@ -160,11 +166,11 @@ fn removing_line_preserves_trigger_identity() {
     let text = |late: &str| {
         format!(
             "seed 5\nend 6s\nring 3 nodes, 16 vnodes, 2 copies\nload 600 keys \"user:{{n}}\"
-traffic c: 1000/s, 4 clients\nat 1s join n4\n{late}when n4 joined say \"A\"
-after 4s say \"A, later\"\nwhen n3 crashed say \"B\"\nat 5s crash n3\nexpect lost = 0\n"
+traffic c: 1000/s, 4 clients\nat 1s join n4\n{late}when n4 joined caption \"A\"
+after 4s caption \"A, later\"\nwhen n3 crashed caption \"B\"\nat 5s crash n3\nexpect lost = 0\n"
         )
     };
-    let (before, after) = (text("at 4.5s say \"late\"\n"), text(""));
+    let (before, after) = (text("at 4.5s caption \"late\"\n"), text(""));
     let mut session = run_to_end(&before);
     session.edit(&after);
     while !session.compute(1_000) {}

@@ -2,7 +2,7 @@ use shardlab::LABS;
 use shardlab::session::{Session, Time};
 
 const STALE: &str = "seed 7\nring 3 nodes, 3 replicas\nat 1s c1: put \"x\" 1\nat 1.5s c2: get \"x\"
-at 2s cut n1 c2 | others\nat 4.5s c1: put \"x\" 2\nat 5.5s c2: get \"x\"\nend 9s\n";
+at 2s partition n1 c2 | others\nat 4.5s c1: put \"x\" 2\nat 5.5s c2: get \"x\"\nend 9s\n";
 
 fn run_to_end(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
@@ -27,7 +27,7 @@ fn stale_read_is_reported_with_evidence() {
 
 const PARTIAL_BATCH: &str = "seed 3\nnetwork latency 1ms\nraft 3 nodes\nat 100ms campaign n1
 at 500ms c1: put x 0 and put y 0\nat 700ms c2: get x\nat 800ms c3: get y\nat 900ms c2: get z
-at 1s cut n3 c3 | n1 n2\nat 1400ms cut n1 n2 n3 -> c1\nat 1500ms c1: put x 1 and put y 1
+at 1s partition n3 c3 | n1 n2\nat 1400ms partition n1 n2 n3 -> c1\nat 1500ms c1: put x 1 and put y 1
 at 3s c2: get x\nat 4s c3: get y by local\nend 8s\n";
 
 #[test]
@@ -36,11 +36,11 @@ fn partially_visible_batch_is_reported() {
     let verdict = &session.verdicts()[0];
     assert_eq!(verdict.holds, Some(true), "{verdict:?}");
     let reason = &verdict.reason;
-    assert!(reason.starts_with("c3's get y = 0 was answered at 4.5"), "{reason}");
-    assert!(reason.contains("after c2's get x = 1 had been at 3.0"), "{reason}");
-    assert!(reason.contains("c1's put x 1 and put y 1 ? is one operation"), "{reason}");
-    assert!(reason.contains("on x, y explains"), "{reason}");
-    let counterexample = session.history(0, None, true).expect("it is judged");
+    assert!(reason.starts_with("c3's get y = 0 completed at 4.5"), "{reason}");
+    assert!(reason.contains("after c2's get x = 1 had completed at 3.0"), "{reason}");
+    assert!(reason.contains("c1's put x 1 and put y 1 ? must be atomic"), "{reason}");
+    assert!(reason.contains("on x, y have no valid linearization"), "{reason}");
+    let counterexample = session.history(0, None, true).expect("history should have been checked");
     assert_eq!(
         (counterexample.key.as_str(), counterexample.group_key_count, counterexample.keys),
         ("x, y", 2, 3)
@@ -53,7 +53,7 @@ fn partially_visible_batch_is_reported() {
     assert!(counterexample.bars.iter().all(|bar| bar.in_counterexample));
     let states: Vec<&str> = counterexample.bars.iter().map(|bar| bar.state.as_str()).collect();
     assert!(states.contains(&"x = 1, y = 1"), "{states:?}");
-    let other = session.history(0, Some("z"), true).expect("it is judged");
+    let other = session.history(0, Some("z"), true).expect("history should have been checked");
     assert_eq!((other.group_key_count, other.bars.len()), (1, 1));
 }
 
@@ -75,7 +75,7 @@ fn only_clusters_with_clients_have_histories() {
 fn incremental_check_matches_eager_check() {
     let text = "seed 5\nraft 3 nodes, reads local\nat 100ms campaign n1\nend 12s\n\
                 traffic c: 2000/s, 50% get 50% put, keys uniform of 1, 80 clients\n\
-                at 3s cut n3 | n1 n2\nat 6s heal\nexpect linearizable\n";
+                at 3s partition n3 | n1 n2\nat 6s heal\nexpect linearizable\n";
     let eager = run_to_end(text);
     let mut incremental = Session::open_incremental(LABS, text);
     let mut waited = 0;
@@ -108,7 +108,7 @@ fn incremental_trace_read_includes_late_scan() {
     assert_eq!(incremental.verdicts(), eager.verdicts());
     assert_eq!(incremental.clusters_with_history(), [0, 1]);
     assert!(
-        incremental.verdicts()[1].reason.contains("A scan counts"),
+        incremental.verdicts()[1].reason.contains("Scans are checked"),
         "{:?}",
         incremental.verdicts()
     );
@@ -119,7 +119,7 @@ fn verdict_waits_for_end_and_updates_after_edit() {
     let mut session = run_to_end(&[STALE, "expect linearizable\n"].concat());
     assert_eq!(session.verdicts()[0].holds, Some(false));
     session.edit(
-        &[&STALE.replace("at 2s cut n1 c2 | others\n", ""), "expect linearizable\n"].concat(),
+        &[&STALE.replace("at 2s partition n1 c2 | others\n", ""), "expect linearizable\n"].concat(),
     );
     while !session.compute(10_000) {}
     assert_eq!(session.verdicts()[0].holds, Some(true));
@@ -135,7 +135,7 @@ at 3s c2: get \"x\"\nat 3s c2: get \"z\"\nend 5s\nexpect linearizable\n";
     let session = run_to_end(text);
     let verdict = &session.verdicts()[0];
     assert_eq!(verdict.holds, Some(true), "{verdict:?}");
-    assert!(verdict.measured == "4 operations in order", "{verdict:?}");
+    assert!(verdict.measured == "4 operations, linearizable", "{verdict:?}");
 }
 
 #[test]

@@ -21,7 +21,7 @@ fn restart_leader_targets_last_crashed_leader() {
         let [first, second, last] = &events[..] else { panic!("{events:?}") };
         let node = |event: &String| event.split(' ').next().map(String::from);
         assert!(first.ends_with("crashed") && second.ends_with("crashed"), "{events:?}");
-        assert_ne!(node(first), node(second), "another one led by then");
+        assert_ne!(node(first), node(second), "a new leader should have been elected");
         assert_eq!(node(second), node(last), "{events:?}");
     }
 }
@@ -40,7 +40,7 @@ fn invariants_hold_when_nemesis_targets_leader() {
         let text = |aim: &str| {
             format!(
                 "seed {seed}\nraft 5 nodes\ntraffic c: 40/s, keys uniform of 5, 4 clients\n\
-                 nemesis crash pause cut one-way{aim}, every 500ms..1s, lasting 300ms..1s, until 12s\n\
+                 nemesis crash pause partition one-way{aim}, every 500ms..1s, lasting 300ms..1s, until 12s\n\
                  end 14s\nexpect linearizable\nexpect durable\nexpect agreement\n"
             )
         };
@@ -51,9 +51,9 @@ fn invariants_hold_when_nemesis_targets_leader() {
             all.iter().find(|it| it.name == "elections").map_or(0, |it| it.value / 1_000_000)
         };
         elections += count("");
-        aimed += count(", aim leader");
+        aimed += count(", target leader");
     }
-    assert!(aimed > elections * 5 / 4, "{aimed} elections beside {elections}");
+    assert!(aimed > elections * 5 / 4, "{aimed} elections when targeting the leader, {elections} otherwise");
 }
 
 #[test]
@@ -76,7 +76,7 @@ fn lost_log_violates_leader_completeness_in_same_term() {
     for late in ["1s", "2s"] {
         let session = run_to_end(&format!(
             "raft 3 nodes\ndisk lie {late}\nat 1s c1: put x 1\nat 1200ms crash n1 n2 n3\n\
-             at 2s restart n1 n2 n3\nat 3s c2: get x\nend 4s\nexpect leader-complete\n"
+             at 2s restart n1 n2 n3\nat 3s c2: get x\nend 4s\nexpect leader-completeness\n"
         ));
         assert_eq!(session.verdicts()[0].holds, Some(false), "{late}: {:?}", session.verdicts());
     }

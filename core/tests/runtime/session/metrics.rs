@@ -34,7 +34,7 @@ fn unavailable_time_is_per_key() {
 #[test]
 fn empty_node_counts_towards_balance() {
     let list = "list a: 3 nodes, eu on n1, us on n2, ap on n3\nload 300 keys \"eu:{n}\"\n";
-    assert_holds(&format!("end 2s\n{list}expect balance = 3\nexpect spread > 1\n"));
+    assert_holds(&format!("end 2s\n{list}expect balance = 3\nexpect load-cv > 1\n"));
     // A node that has left does not count.
     assert_holds(
         "end 9s\nring 3 nodes\nload 900 keys \"u{n}\"\nat 1s leave n3\nexpect balance < 1.5\n",
@@ -84,7 +84,7 @@ fn expected_movement_matches_actual() {
         };
         let (moved, expected) = (metric_value("moved"), metric_value("expected-moved"));
         let error = (moved - expected).abs();
-        assert!(moved > 0 && error < 15_000, "{strategy}: {moved} beside {expected}");
+        assert!(moved > 0 && error < 15_000, "{strategy}: moved {moved}, expected {expected}");
     }
 }
 
@@ -134,7 +134,7 @@ fn latency_series_excludes_failures() {
     let values = session.series("latency(a)").map(|it| it.values).unwrap_or_default();
     let late: Vec<f64> = values.into_iter().skip(120).filter(|it| *it > 0.0).collect();
     assert!(late.len() > 50, "{late:?}");
-    assert!(late.iter().all(|it| *it >= 19.9), "half of the requests fail: {late:?}");
+    assert!(late.iter().all(|it| *it >= 19.9), "failed requests should not lower the mean latency: {late:?}");
 }
 
 #[test]
@@ -145,7 +145,7 @@ fn percentiles_of_equal_latencies_are_exact() {
     );
 }
 
-/// Runs `text` on 5,000 rows, 22% of which belong to the tenant `large`.
+/// Runs `text` on 5,000 rows, 22% of which belong to `large_tenant`.
 fn with_tenant(large: &str, text: &str) -> Session {
     let row = |at: u32| match at % 100 < 22 {
         true => format!("{large}\n"),
@@ -272,7 +272,7 @@ fn early_crash_and_misplaced_count_are_diagnosed() {
         "{warnings:?}"
     );
     let diagnostics = Session::open(LABS, "ring 3 nodes, replicas 3\n").diagnostics();
-    assert_eq!(diagnostics[0].message, "The number comes first: 3 replicas.");
+    assert_eq!(diagnostics[0].message, "expected a number of nodes, vnodes or replicas, found `replicas`; did you mean `3 replicas`?");
 }
 
 #[test]
@@ -340,9 +340,9 @@ fn large_load_is_sampled_with_warning() {
     let (scenario, diagnostics) =
         shardlab::scenario::parse(LABS, "place jump, 8 nodes\nload 40000000 keys\n");
     assert!(matches!(&diagnostics[..], [one] if one.is_warning), "{diagnostics:?}");
-    let message = scenario.sampling_notice().expect("it is one");
+    let message = scenario.sampling_notice().expect("load should be sampled");
     assert!(
-        message.contains("1,000,000 keys stand for 40,000,000")
+        message.contains("first 1,000,000 of 40,000,000 keys")
             && message == diagnostics[0].message
     );
     assert_eq!(
@@ -359,7 +359,7 @@ fn only_node_with_message_cost_gets_badge() {
     session.seek(session.end());
     let badges: Vec<String> =
         session.snapshot().nodes.iter().map(|it| it.fault_labels.concat()).collect();
-    assert_eq!(badges, ["", "", "20ms a message", ""], "the controller and three nodes");
+    assert_eq!(badges, ["", "", "20ms per message", ""], "the controller and three nodes");
 }
 
 #[test]

@@ -27,6 +27,9 @@ mod verdicts;
 mod views;
 mod warnings;
 
+/// Metric values are fixed-point numbers in millionths.
+const METRIC_SCALE: i64 = 1_000_000;
+
 const TEXT: &str = "\
 title    A small ring
 seed     5
@@ -38,7 +41,7 @@ traffic  c: 60/s, 70% get 30% put, keys uniform, 4 clients
 at 1s    join n4
 at 2s    crash n2
 at 3s    restart n2
-when n4 joined  say \"n4 is in\"
+when n4 joined  caption \"n4 is in\"
 expect   durable
 expect   lost = 0
 ";
@@ -80,7 +83,7 @@ fn editing_past_matches_fresh_run() {
         assert_eq!(session.hash(), run_to_end(session.text()).hash(), "at {at}");
         assert_eq!(session.verdicts(), run_to_end(session.text()).verdicts());
         assert_eq!(session.lanes(), run_to_end(session.text()).lanes());
-        assert_eq!(session.now(), Time(at), "the moment looked at stays");
+        assert_eq!(session.now(), Time(at), "an edit should not move the cursor");
         session.undo();
         while !session.compute(1_000) {}
         assert_eq!(session.hash(), run_to_end(TEXT).hash());
@@ -138,7 +141,7 @@ fn causal_chains_are_time_ordered() {
 fn compare(session: &Session, text: &str) -> TraceDiffStatus {
     let mut comparison = TraceDiff::new(session, text);
     let mut slices = (0..100_000).map(|_| comparison.step(session, 50));
-    slices.find(|it| !matches!(it, TraceDiffStatus::InProgress(_))).expect("it comes to an end")
+    slices.find(|it| !matches!(it, TraceDiffStatus::InProgress(_))).expect("comparison should finish")
 }
 
 #[test]
@@ -159,7 +162,7 @@ fn long_seek_reports_progress_and_can_be_cancelled() {
         session.compute(1_000);
     }
     session.seek(far);
-    let progress = session.seek_progress().expect("it is on its way");
+    let progress = session.seek_progress().expect("seek should be in progress");
     assert!(0 < progress.done && progress.done < progress.total, "{progress:?}");
     let mut cancelled = session.clone();
     assert!(cancelled.cancel() && !cancelled.has_pending_work() && cancelled.now() < far);
@@ -181,7 +184,7 @@ fn fork_comparison_finds_first_difference() {
     session.insert_statement("crash n1");
     while !session.compute(1_000) {}
     let TraceDiffStatus::Diverged(difference) = compare(&session, TEXT) else {
-        panic!("the runs differ")
+        panic!("the runs should diverge")
     };
     assert_eq!(
         difference.here.map(|event| (event.kind, event.at)),
@@ -206,7 +209,7 @@ fn edge_case_scenarios_do_not_panic() {
         "expect lost = 0",
         "ring 1000 nodes, 1 vnodes, 8 replicas\nend 1ms",
         "ring 1 node\nat 1s leave n1\nat 2s join n1 n1 n1\nat 3s wipe n1\nat 3s restart n1",
-        "modulo 2 nodes\ntraffic x: 100/s\nat 0s cut n1\nevery 1ms heal\nend 50ms",
+        "modulo 2 nodes\ntraffic x: 100/s\nat 0s partition n1\nevery 1ms heal\nend 50ms",
         "when crashed again  restart n1\nwhen started again  crash n1\nring 2 nodes\nat 1s crash n1",
         "ring 2 nodes\nat 1s drop n1 -> n2 9\nat 1s delay n1 -> n2 5s\nc1: put x 1\nc1: get x",
         "ring a: 2 nodes\nring b: 2 nodes\nexpect moved(c) = 1\nexpect keys(n9) = 0\nat 1s a.n1",
@@ -244,10 +247,10 @@ fn incremental_analysis_matches_eager() {
     assert!(seen.len() > 10 && seen.is_sorted());
     while !incremental.compute(1_000) {}
     assert_eq!((incremental.hash(), incremental.now()), (eager.hash(), Time(2_000_000)));
-    let metric_value = |session: &Session, next_name: &str| {
-        session.final_metrics().into_iter().find(|it| it.name == next_name).map(|it| it.value)
+    let metric_value = |session: &Session, name: &str| {
+        session.final_metrics().into_iter().find(|it| it.name == name).map(|it| it.value)
     };
-    assert_eq!(metric_value(&incremental, "keys(b)"), Some(60_000_000_000));
+    assert_eq!(metric_value(&incremental, "keys(b)"), Some(60_000 * METRIC_SCALE));
     assert_eq!(metric_value(&incremental, "moved(a)"), metric_value(&eager, "moved(a)"));
     // An edit reuses the preparation that it does not affect.
     incremental.edit(&text.replace("at 1s join n5\n", "at 1s join n5\nat 2s join n6\n"));
@@ -270,7 +273,7 @@ fn attached_files_of_any_size_are_placed() {
         while !session.compute(5_000) {}
         assert!(session.missing_files().is_empty());
         let keys = session.final_metrics().into_iter().find(|it| it.name == "keys");
-        assert_eq!(keys.map(|it| it.value), Some(count as i64 * 1_000_000));
+        assert_eq!(keys.map(|it| it.value), Some(count as i64 * METRIC_SCALE));
     }
 }
 
@@ -300,7 +303,7 @@ fn traffic_follows_file_key_frequencies() {
         );
         let unknown_key =
             reads.iter().find(|it| !it.text.contains("acme") && !it.text.contains(" u"));
-        assert_eq!(unknown_key.map(|it| &it.text), None, "nobody asks for what is not there");
+        assert_eq!(unknown_key.map(|it| &it.text), None, "clients should only read keys from the file");
     }
 }
 
@@ -319,17 +322,17 @@ fn placement_matches_shard_key_estimate() {
         queries: Vec::new(),
         guessed: false,
     };
-    for (column, next_name) in ["id", "tenant"].into_iter().enumerate() {
+    for (column, column_name) in ["id", "tenant"].into_iter().enumerate() {
         let measured = shard_key::measure(&sample, &shard_key::ShardKey::hashed(&[column]), &goal)
-            .expect("there are rows");
-        let metric_value = |text: &str, next_name: &str| {
+            .expect("sample should have rows");
+        let metric_value = |text: &str, name: &str| {
             let mut session = Session::open(LABS, text);
             session.add_file("t.csv", table.as_bytes());
             while !session.compute(5_000) {}
-            let found = session.final_metrics().into_iter().find(|it| it.name == next_name);
+            let found = session.final_metrics().into_iter().find(|it| it.name == name);
             found.map_or(0.0, |it| it.value as f64 / 1e6)
         };
-        let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{next_name}\"\n");
+        let text = format!("place jump, 8 nodes\nload file \"t.csv\" column \"{column_name}\"\n");
         let balance = metric_value(&text, "balance");
         assert!((balance - measured.imbalance).abs() < 1e-3, "{balance} {}", measured.imbalance);
         let moved = metric_value(&format!("{text}at 1s join n9\n"), "moved");

@@ -14,7 +14,7 @@ fn racks_and_regions_expand_to_nodes() {
         hits.map(|event| event.node_name.clone()).collect()
     };
     assert_eq!(hit("crashes"), ["n1", "n2"]);
-    assert_eq!(hit("stands still"), ["n3"], "{:?}", hit("stands still"));
+    assert_eq!(hit("pauses"), ["n3"], "{:?}", hit("pauses"));
     // Node names take precedence, so existing scenarios keep their meaning.
     let clash = run_to_end("end 2s\nring 4 nodes\nregion n3: n1 n2\nat 1s crash n3\n");
     let events = clash.events(0, clash.event_count());
@@ -53,11 +53,11 @@ fn region_expands_in_node_lists() {
     assert_eq!(analysis_hash("leave eu"), analysis_hash("leave n3 n4"));
     // A single-node group can stand for its node.
     let transfer_hash = |to: &str| {
-        let text = format!("raft 3 nodes\ngroup boss: n2\nend 3s\nat 2s transfer leader to {to}\n");
+        let text = format!("raft 3 nodes\ngroup target: n2\nend 3s\nat 2s transfer leader to {to}\n");
         assert!(Session::open(LABS, &text).diagnostics().is_empty());
         run_to_end(&text).hash()
     };
-    assert_eq!(transfer_hash("boss"), transfer_hash("n2"));
+    assert_eq!(transfer_hash("target"), transfer_hash("n2"));
 }
 
 #[test]
@@ -70,11 +70,11 @@ fn network_faults_apply_to_later_nodes() {
         ("link n3 | us slow 5x", [(false, 500), (false, 500), (false, 500), (false, 100)]),
         ("at 0.5s slow g 5x", [(false, 100), (false, 500), (false, 500), (false, 100)]),
         ("at 0.5s slow n4 5x", [(false, 100), (false, 500), (false, 100), (false, 100)]),
-        ("at 0.5s cut us", [(true, 100), (true, 100), (true, 100), (false, 100)]),
-        ("at 0.5s cut us | n2 n3", [(true, 100), (true, 100), (true, 100), (false, 100)]),
-        ("at 0.5s cut us -> n3", [(true, 100), (true, 100), (true, 100), (false, 100)]),
-        ("at 0.5s cut n3 -> us", [(false, 100); 4]),
-        ("at 0.5s cut us\nat 0.6s heal", [(false, 100); 4]),
+        ("at 0.5s partition us", [(true, 100), (true, 100), (true, 100), (false, 100)]),
+        ("at 0.5s partition us | n2 n3", [(true, 100), (true, 100), (true, 100), (false, 100)]),
+        ("at 0.5s partition us -> n3", [(true, 100), (true, 100), (true, 100), (false, 100)]),
+        ("at 0.5s partition n3 -> us", [(false, 100); 4]),
+        ("at 0.5s partition us\nat 0.6s heal", [(false, 100); 4]),
     ] {
         let mut session = run_to_end(&format!(
             "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n1 n4 c2\ngroup g: n4 c2\nend 4s\n\
@@ -95,16 +95,16 @@ fn network_faults_apply_to_later_nodes() {
 #[test]
 fn node_joining_partitioned_region_is_partitioned() {
     let session = run_to_end(
-        "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n4\nend 4s\nat 0.5s cut us\nat 1s join n4\n",
+        "ring 3 nodes, 2 replicas\nload 50 keys\nregion us: n4\nend 4s\nat 0.5s partition us\nat 1s join n4\n",
     );
     let joined = session.metrics().into_iter().find(|metric| metric.name == "joins");
-    assert_eq!(joined.expect("a ring counts them").formatted, "0");
+    assert_eq!(joined.expect("ring should report `joins`").formatted, "0");
 }
 
 #[test]
 fn initial_clock_settings_apply_to_later_nodes() {
     let text = "end 3s\nquorum 3 nodes, 3 replicas, lww\nclock c1 skew 10s\nat 1s c1: put x 1\n\
-                at 2s c2: put x 2\nat 2500ms c2: get x\nexpect sees-last\n";
+                at 2s c2: put x 2\nat 2500ms c2: get x\nexpect quorum-intersection\n";
     let holds = |text: &str| run_to_end(text).verdicts()[0].holds;
     assert_eq!(holds(text), Some(false));
     assert_eq!(holds(&text.replace("clock c1 skew 10s\n", "")), Some(true));

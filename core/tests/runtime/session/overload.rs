@@ -1,5 +1,6 @@
 //! Every lab counts and traces the operations that overloaded clients shed.
 
+use super::METRIC_SCALE;
 use shardlab::LABS;
 use shardlab::base::NodeId;
 use shardlab::session::Session;
@@ -31,12 +32,12 @@ fn shed_operations_reduce_availability() {
         // Under light load only sequential clients shed operations, whose deadlines expire in the
         // queue.
         let is_sequential = store.starts_with("raft");
-        assert_eq!(metric_value(&light, "not-begun").is_some(), is_sequential, "{store}");
+        assert_eq!(metric_value(&light, "shed-operations").is_some(), is_sequential, "{store}");
         let traced = heavy.events(0, u32::MAX);
-        let traced = traced.iter().filter(|event| event.kind == "not-begun").count();
-        let counted = metric_value(&heavy, "not-begun").unwrap_or(0) / 1_000_000;
-        assert!(counted > 100 && counted == traced as i64, "{store}: {counted}, {traced} told");
-        let count = |name: &str| metric_value(&heavy, name).unwrap_or(0) / 1_000_000;
+        let traced = traced.iter().filter(|event| event.kind == "shed").count();
+        let counted = metric_value(&heavy, "shed-operations").unwrap_or(0) / METRIC_SCALE;
+        assert!(counted > 100 && counted == traced as i64, "{store}: {counted} counted, {traced} traced");
+        let count = |name: &str| metric_value(&heavy, name).unwrap_or(0) / METRIC_SCALE;
         let (completed, failed) = (count("operations"), count("failed"));
         // With a single client, the whole queue is overdue if any in-flight operation is.
         let run = heavy.timeline().frontier();
@@ -47,9 +48,9 @@ fn shed_operations_reduce_availability() {
         let machines = (0..run.world.len() as u32).filter_map(|at| run.world.machine(NodeId(at)));
         let overdue = late
             + late.signum() * machines.map(|process| process.queued_count()).sum::<u64>() as i64;
-        let share = (completed - failed) * 1_000_000 / (completed + counted + overdue);
+        let share = (completed - failed) * METRIC_SCALE / (completed + counted + overdue);
         let available = metric_value(&heavy, "available").unwrap_or(0);
-        assert!((available - share).abs() <= 1, "{store}: {available} beside {share}");
+        assert!((available - share).abs() <= 1, "{store}: availability {available}, expected {share}");
         assert!(heavy.verdicts().iter().all(|verdict| verdict.holds == Some(false)), "{store}");
     }
 }

@@ -1,3 +1,4 @@
+use super::METRIC_SCALE;
 use shardlab::LABS;
 use shardlab::session::Session;
 use shardlab::session::key_source::Files;
@@ -23,7 +24,7 @@ fn metric_value(run: &SweepPoint, name: &str) -> i64 {
     run.metrics
         .iter()
         .find(|metric| metric.name == name)
-        .map_or(-1, |metric| metric.value / 1_000_000)
+        .map_or(-1, |metric| metric.value / METRIC_SCALE)
 }
 
 #[test]

@@ -16,11 +16,11 @@ fn client_invariants_are_untested_if_no_node_is_reached() {
     for (cluster, events, tested) in [
         ("raft 3 nodes", "at 500ms crash n1 n2 n3", false),
         ("ring 3 nodes", "at 500ms crash n1 n2 n3", false),
-        ("quorum 3 nodes, 3 replicas", "at 500ms cut c1 c2 | n1 n2 n3", false),
-        ("ring 3 nodes", "at 500ms cut c1 c2 | others", false),
+        ("quorum 3 nodes, 3 replicas", "at 500ms partition c1 c2 | n1 n2 n3", false),
+        ("ring 3 nodes", "at 500ms partition c1 c2 | others", false),
         // The write reached a node and was correctly left unacknowledged.
         ("raft 3 nodes", "at 500ms crash n2 n3", true),
-        ("quorum 3 nodes, 3 replicas", "at 500ms cut n1 n2 n3 -> c1 c2", true),
+        ("quorum 3 nodes, 3 replicas", "at 500ms partition n1 n2 n3 -> c1 c2", true),
     ] {
         let text = format!(
             "{cluster}\nend 4s\n{events}\nat 1s c1: put x 1\nat 1s c2: get x\n\
@@ -56,7 +56,7 @@ fn linearizability_needs_one_completed_operation() {
     let actual = verdicts(
         "ring a: 3 nodes\nring b: 3 nodes, 3 replicas\nend 9s\nat 500ms crash a.n1 a.n2 a.n3\n\
          at 1s a.c1: put x 1\nat 1s b.c1: put x 1\nat 1500ms b.c2: get x\n\
-         at 2s cut b.n1 b.c2 | others\nat 4500ms b.c1: put x 2\nat 5500ms b.c2: get x\n\
+         at 2s partition b.n1 b.c2 | others\nat 4500ms b.c1: put x 2\nat 5500ms b.c2: get x\n\
          expect not linearizable(b)\nexpect linearizable(a)\nexpect linearizable\n",
     );
     let holds: Vec<_> =
@@ -125,26 +125,26 @@ fn link_change_markers_describe_change() {
     let faults = run_to_end(text).lanes().faults;
     let actual: Vec<&str> = faults.iter().map(|mark| &*mark.text).collect();
     let expected = [
-        "n1 to n2: 5 % lost",
-        "n3 to the others: 10 times as slow",
-        "the others to n3: 10 times as slow",
-        "all links: latency 2ms to 5ms, nothing lost",
+        "n1 to n2: 5 % loss",
+        "n3 to all other nodes: 10× slowdown",
+        "all other nodes to n3: 10× slowdown",
+        "all links: latency 2ms to 5ms, no loss",
     ];
     assert_eq!(actual, expected);
 }
 
 #[test]
 fn partition_markers_name_future_nodes() {
-    let text = "raft 3 nodes\nend 4s\nat 500ms cut c1 | n1 n2 n3\nat 600ms cut n1 c2\n\
-                at 700ms cut c1 c2 -> n1\nat 1s c1: put x 1\nat 2s cut c1 | n1\n";
+    let text = "raft 3 nodes\nend 4s\nat 500ms partition c1 | n1 n2 n3\nat 600ms partition n1 c2\n\
+                at 700ms partition c1 c2 -> n1\nat 1s c1: put x 1\nat 2s partition c1 | n1\n";
     let faults = run_to_end(text).lanes().faults;
     let actual: Vec<&str> =
-        faults.iter().map(|mark| &*mark.text).filter(|text| text.starts_with("cut")).collect();
+        faults.iter().map(|mark| &*mark.text).filter(|text| text.contains("partition:") || text.starts_with("isolated:")).collect();
     let expected = [
-        "cut apart: c1 | n1 n2 n3",
-        "cut off: n1 c2",
-        "cut: nothing from c1 c2 to n1",
-        "cut apart: c1 | n1",
+        "partition: c1 | n1 n2 n3",
+        "isolated: n1 c2",
+        "one-way partition: c1 c2 cannot reach n1",
+        "partition: c1 | n1",
     ];
     assert_eq!(actual, expected);
 }
@@ -154,7 +154,7 @@ fn duplicate_option_is_an_error() {
     for (line, marked) in [
         ("disk depth 2, depth 3", "depth"),
         ("disk n1 honest, lie 2s", "lie"),
-        ("disk single, grouped", "grouped"),
+        ("disk single, group-commit", "group-commit"),
         ("disk size 1kB, full", "full"),
         ("node slow 2x, slow 1x", "slow"),
         ("network latency 1ms, latency 2ms", "latency"),
@@ -169,9 +169,9 @@ fn duplicate_option_is_an_error() {
             (marked, false),
             "{text}: {diagnostics:?}"
         );
-        assert!(text[..start].contains(','), "the second one is meant: {text}: {diagnostics:?}");
+        assert!(text[..start].contains(','), "span should cover the second option: {text}: {diagnostics:?}");
     }
-    let once = "raft 3 nodes\nend 1s\ndisk depth 2, grouped, lie 2s\ndisk depth 3\n";
+    let once = "raft 3 nodes\nend 1s\ndisk depth 2, group-commit, lie 2s\ndisk depth 3\n";
     assert!(run_to_end(once).diagnostics().is_empty());
 }
 
@@ -179,12 +179,12 @@ fn duplicate_option_is_an_error() {
 fn invalid_invariant_scope_is_diagnosed() {
     for (text, message) in [
         (
-            "raft a: 3 nodes\nend 1s\nexpect stored(n1)\n",
-            "A law is about a whole cluster, and n1 is",
+            "raft a: 3 nodes\nend 1s\nexpect majority-durable(n1)\n",
+            "expected a cluster, found `n1`",
         ),
-        ("raft a: 3 nodes\nend 1s\nexpect durable(a.n1)\n", "Nothing is called \"a.n1\""),
-        ("ring a: 3 nodes\nend 1s\nexpect stored(a)\n", "The law stored is one of another kind"),
-        ("raft a: 3 nodes\nend 1s\nexpect stored(b)\n", "Nothing is called \"b\" here."),
+        ("raft a: 3 nodes\nend 1s\nexpect durable(a.n1)\n", "unknown name `a.n1`"),
+        ("ring a: 3 nodes\nend 1s\nexpect majority-durable(a)\n", "invariant `majority-durable` does not apply"),
+        ("raft a: 3 nodes\nend 1s\nexpect majority-durable(b)\n", "unknown name `b`"),
     ] {
         let diagnostics = run_to_end(text).diagnostics();
         assert!(
@@ -192,18 +192,18 @@ fn invalid_invariant_scope_is_diagnosed() {
             "{diagnostics:?}"
         );
     }
-    let actual = verdicts("raft a: 3 nodes\nend 1s\nexpect stored(n1)\n");
-    assert_eq!(actual[0].reason, "There is no cluster of that name here that has the law stored.");
+    let actual = verdicts("raft a: 3 nodes\nend 1s\nexpect majority-durable(n1)\n");
+    assert_eq!(actual[0].reason, "No cluster of that name defines the invariant `majority-durable`.");
 }
 
 #[test]
 fn drift_is_shown_in_original_unit() {
     for (drift, expected) in [
-        ("-50%", "n1's clock runs 50 % slow"),
-        ("2%", "n1's clock runs 2 % fast"),
-        ("200ppm", "n1's clock runs 200 ppm fast"),
-        ("-9ppm", "n1's clock runs 9 ppm slow"),
-        ("none", "n1's clock runs as fast as true time"),
+        ("-50%", "n1 clock runs 50 % slow"),
+        ("2%", "n1 clock runs 2 % fast"),
+        ("200ppm", "n1 clock runs 200 ppm fast"),
+        ("-9ppm", "n1 clock runs 9 ppm slow"),
+        ("none", "n1 clock stops drifting"),
     ] {
         let session = run_to_end(&format!("raft 3 nodes\nend 2s\nat 1s drift n1 {drift}\n"));
         let faults = session.lanes().faults;
@@ -214,11 +214,11 @@ fn drift_is_shown_in_original_unit() {
 #[test]
 fn metric_without_samples_is_untested() {
     let client_metrics =
-        ["available", "failed", "wrong", "latency", "p50", "p99", "p999", "missed-reads"];
+        ["available", "failed", "stale-reads", "latency", "p50", "p99", "p999", "missed-reads"];
     let key_metrics = [
         "lost",
         "balance",
-        "spread",
+        "load-cv",
         "moved",
         "moved-keys",
         "unavailable",
@@ -248,7 +248,7 @@ fn metric_without_samples_is_untested() {
                     "{text}: {verdict:?}"
                 );
                 assert!(
-                    !is_vacuous || verdict.reason.contains("nothing to measure"),
+                    !is_vacuous || verdict.reason.contains("has no samples"),
                     "{verdict:?}"
                 );
             }
@@ -256,6 +256,7 @@ fn metric_without_samples_is_untested() {
         assert!(untested >= 15, "{cluster}: {untested}");
     }
     // Writes alone do not exercise read metrics.
+    // Returns (holds, is untested).
     let check = |events: &str, assertion: &str| {
         let text = format!("raft 3 nodes\nend 3s\n{events}expect {assertion}\n");
         let actual = verdicts(&text);
@@ -263,7 +264,7 @@ fn metric_without_samples_is_untested() {
     };
     let (put, get) = ("at 1s c1: put x 1\n", "at 1s c1: put x 1\nat 2s c1: get x\n");
     let (passed, untested) = ((Some(true), false), (Some(false), true));
-    for assertion in ["wrong = 0", "read-p99 < 2s", "staleness max = 0", "messages-per-read < 9"] {
+    for assertion in ["stale-reads = 0", "read-p99 < 2s", "staleness max = 0", "messages-per-read < 9"] {
         assert_eq!(
             (check(put, assertion), check(get, assertion)),
             (untested, passed),
@@ -298,7 +299,7 @@ fn lww_clock_skew_fails_all_freshness_checks() {
             "seed 2\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas, read 2, write 2, lww\nend 6s\n\
              at 500ms c1: put warm up\nat 500ms c2: put warm up\n{skew}at 2s c1: put x first\n\
              at 3s c2: put x second\nat 4s c2: get x\n\
-             expect fresh\nexpect wrong = 0\nexpect staleness max = 0\nexpect linearizable\n"
+             expect fresh\nexpect stale-reads = 0\nexpect staleness max = 0\nexpect linearizable\n"
         )
     };
     let holds = |skew: &str| -> Vec<_> {
@@ -312,14 +313,14 @@ fn lww_clock_skew_fails_all_freshness_checks() {
 fn kept_reports_writes_lost_on_all_replicas() {
     let measured = |wiped: &str| -> String {
         let actual = verdicts(&format!(
-            "quorum 3 nodes, 3 replicas\nend 4s\nat 1s c1: put x 1\nat 2s crash {wiped}\nat 2s wipe {wiped}\nat 3s restart {wiped}\nexpect kept\n"
+            "quorum 3 nodes, 3 replicas\nend 4s\nat 1s c1: put x 1\nat 2s crash {wiped}\nat 2s wipe {wiped}\nat 3s restart {wiped}\nexpect no-lost-writes\n"
         ));
         assert_eq!(actual[0].holds, Some(true), "{actual:?}");
         actual[0].measured.clone()
     };
-    assert_eq!(measured("n1"), "1 copy lost, and no acknowledged write");
+    assert_eq!(measured("n1"), "1 copy lost; all acknowledged writes survived");
     let all = measured("n1 n2 n3");
-    assert_eq!(all, "3 copies lost, and 1 acknowledged write with all that had it");
+    assert_eq!(all, "3 copies lost; disk faults destroyed every copy of 1 acknowledged write");
 }
 
 #[test]
@@ -328,7 +329,7 @@ fn unknown_time_unit_lists_valid_units() {
         let session = shardlab::session::Session::open(LABS, &format!("raft 3 nodes\n{line}\n"));
         let actual = session.diagnostics();
         let is_reported =
-            actual.iter().any(|it| it.line == 2 && it.message.contains("us, ms, s and min"));
+            actual.iter().any(|it| it.line == 2 && it.message.contains("us, ms, s, min"));
         assert!(is_reported, "{line}: {actual:?}");
     }
 }
@@ -341,7 +342,7 @@ fn always_reports_value_at_violation() {
     );
     assert_eq!(actual[0].holds, Some(false));
     assert_ne!(actual[0].measured, "0", "{actual:?}");
-    assert!(actual[0].reason.contains("at 1s. By now 0"), "{actual:?}");
+    assert!(actual[0].reason.contains("at 1s. Now 0"), "{actual:?}");
 }
 
 /// Parse-time diagnostics and run-time warnings.
@@ -358,7 +359,7 @@ fn warns_on_missing_percent_sign() {
             "modulo 4 nodes\nload 90 keys \"u{{n}}\"\nat 1s join n5\nend 9s\nexpect {assertion}\n"
         ))
     };
-    assert!(check("moved < 20")[0].contains("Write 20%."));
+    assert!(check("moved < 20")[0].contains("did you mean `20%`?"));
     assert_eq!(
         [check("moved < 20%"), check("moved > 1"), check("keys = 90")],
         [(); 3].map(|()| Vec::<String>::new())
@@ -367,7 +368,7 @@ fn warns_on_missing_percent_sign() {
 
 #[test]
 fn warns_on_node_used_as_client() {
-    assert!(warnings("raft 3 nodes\nat 1s n1: put x 1\nend 2s\n")[0].contains("no client"));
+    assert!(warnings("raft 3 nodes\nat 1s n1: put x 1\nend 2s\n")[0].contains("use a client name"));
     assert_eq!(warnings("raft 3 nodes\nat 1s c1: put x 1\nend 2s\n"), [""; 0]);
 }
 
@@ -376,7 +377,7 @@ fn invalid_cluster_yields_one_diagnostic() {
     let session = run_to_end("raft a: 3 nodes, no check-quorm\nat 1s crash n1\nat 2s restart n1\n");
     assert_eq!(session.diagnostics().len(), 1, "{:?}", session.diagnostics());
     let session = run_to_end("raft a: 3 nodes\nwhen leader after 50ms crash n1\n");
-    assert!(session.diagnostics()[0].message.contains("a line of its own"));
+    assert!(session.diagnostics()[0].message.contains("must begin the line"));
 }
 
 #[test]
@@ -386,17 +387,17 @@ fn transient_violation_reports_current_state() {
          expect always replicated\n",
     );
     assert_eq!(actual[0].holds, Some(false));
-    assert!(actual[0].reason.contains("By now 0 keys short"), "{actual:?}");
+    assert!(actual[0].reason.contains("Now 0 keys under-replicated"), "{actual:?}");
 }
 
 #[test]
 fn untested_verdict_names_cluster() {
     let actual = verdicts(
         "quorum a: 3 nodes, 3 replicas\nquorum b: 3 nodes, 3 replicas, read 1, write 1\n\
-         at 1s c1: put x 1\nat 2s c2: get x\nend 3s\nexpect sees-last\n",
+         at 1s c1: put x 1\nat 2s c2: get x\nend 3s\nexpect quorum-intersection\n",
     );
     assert!(
-        actual[0].is_untested() && actual[0].reason.contains("put to the test by b:"),
+        actual[0].is_untested() && actual[0].reason.contains("never exercised in cluster b:"),
         "{actual:?}"
     );
 }

@@ -1,5 +1,6 @@
 //! Read cost and staleness metrics, on runs small enough to verify by hand.
 
+use super::METRIC_SCALE;
 use shardlab::LABS;
 use shardlab::session::{Session, Time};
 
@@ -25,7 +26,7 @@ fn marginal_cost(lines: &str) -> (i64, i64, i64) {
     let (baseline, read) = (run_to_end(BASELINE), run_to_end(&[BASELINE, lines].concat()));
     let extra_messages = metric_value(&read, "messages") - metric_value(&baseline, "messages");
     let reads = metric_value(&read, "operations") - metric_value(&baseline, "operations");
-    (extra_messages, reads / 1_000_000, metric_value(&read, "messages-per-read"))
+    (extra_messages, reads / METRIC_SCALE, metric_value(&read, "messages-per-read"))
 }
 
 #[test]
@@ -42,7 +43,7 @@ fn read_cost_equals_added_messages() {
             marginal_cost(&format!("at 2s c1: get x by {mode}\n"));
         assert_eq!(
             (extra_messages, reads, per_read),
-            (messages * 1_000_000, 1, messages * 1_000_000),
+            (messages * METRIC_SCALE, 1, messages * METRIC_SCALE),
             "{mode}"
         );
     }
@@ -57,7 +58,7 @@ fn shared_heartbeat_round_is_charged_once() {
     let (extra_messages, reads, per_read) = marginal_cost(&requests.collect::<String>());
     assert_eq!(reads, 40);
     // Sharing rounds outweighs the redirects that some clients needed.
-    assert!(per_read < 6_000_000, "{per_read}");
+    assert!(per_read < 6 * METRIC_SCALE, "{per_read}");
     assert_eq!(extra_messages / reads, per_read);
 }
 
@@ -67,7 +68,7 @@ fn follower_read_includes_read_index_messages() {
         (0..20).map(|at| format!("at {}ms c1: get x by follower\n", 2_000 + 20 * at)).collect();
     let (extra_messages, reads, per_read) = marginal_cost(&requests);
     // Six messages if the leader serves the read, eight if a follower does.
-    assert!((6_000_000..8_000_000).contains(&per_read), "{per_read}");
+    assert!((6 * METRIC_SCALE..8 * METRIC_SCALE).contains(&per_read), "{per_read}");
     assert_eq!(extra_messages / reads, per_read);
 }
 
@@ -79,8 +80,8 @@ fn concurrent_writes_are_not_charged_to_reads() {
         })
         .collect();
     let (extra_messages, _, per_read) = marginal_cost(&requests);
-    assert_eq!(per_read, 2_000_000);
-    assert!(extra_messages > 20 * 8_000_000);
+    assert_eq!(per_read, 2 * METRIC_SCALE);
+    assert!(extra_messages > 20 * 8 * METRIC_SCALE);
     // The metric is absent without reads.
     assert_eq!(metric_value(&run_to_end(BASELINE), "messages-per-read"), -1);
 }
@@ -90,22 +91,22 @@ fn staleness_counts_from_first_overwrite() {
     let reads: String =
         (2..10).map(|client| format!("at 2500ms c{client}: get x by local\n")).collect();
     let text = format!(
-        "{BASELINE}at 1600ms cut n3 | n1 n2\nat 1700ms c1: put x 2\nat 2s c1: put x 3\n{reads}"
+        "{BASELINE}at 1600ms partition n3 | n1 n2\nat 1700ms c1: put x 2\nat 2s c1: put x 3\n{reads}"
     );
     let session = run_to_end(&text);
     let events = session.events(0, session.event_count());
     let response_times = |description: &str| -> Vec<Time> {
-        let answers = events.iter().filter(|event| event.kind == "answered");
+        let answers = events.iter().filter(|event| event.kind == "completed");
         answers.filter(|event| event.text == description).map(|event| event.at).collect()
     };
     let stale = response_times("x = 1").len();
-    assert!(stale > 0 && stale < 8, "{stale} of 8 asked the node that was cut off");
+    assert!(stale > 0 && stale < 8, "{stale} of 8 reads went to the partitioned node");
     // Staleness starts when the first overwrite is acknowledged.
-    let overwritten = response_times("x is written").get(1).copied().expect("it was acknowledged");
+    let overwritten = response_times("wrote x").get(1).copied().expect("overwrite should be acknowledged");
     let age = 2_500_000 - overwritten.0 as i64;
     let max_staleness = metric_value(&session, "staleness-max");
-    assert!((max_staleness - age).abs() * 30 < age, "{max_staleness} against {age}");
-    assert_eq!(metric_value(&session, "wrong"), stale as i64 * 1_000_000);
+    assert!((max_staleness - age).abs() * 30 < age, "staleness {max_staleness}, expected {age}");
+    assert_eq!(metric_value(&session, "stale-reads"), stale as i64 * METRIC_SCALE);
     // The mean includes the fresh reads.
     let mean = metric_value(&session, "staleness");
     assert!((mean - age * stale as i64 / 8).abs() <= 1, "{mean}");
@@ -117,9 +118,9 @@ fn staleness_counts_from_first_overwrite() {
 fn reading_deleted_key_is_stale() {
     let reads: String =
         (2..10).map(|client| format!("at 2500ms c{client}: get x by local\n")).collect();
-    let text = format!("{BASELINE}at 1600ms cut n3 | n1 n2\nat 1700ms c1: delete x\n{reads}");
+    let text = format!("{BASELINE}at 1600ms partition n3 | n1 n2\nat 1700ms c1: delete x\n{reads}");
     let session = run_to_end(&text);
-    assert!(metric_value(&session, "wrong") > 0);
+    assert!(metric_value(&session, "stale-reads") > 0);
     let max_staleness = metric_value(&session, "staleness-max");
     assert!((770_000..820_000).contains(&max_staleness), "{max_staleness}");
 }
@@ -147,10 +148,10 @@ fn fresh_reads_have_zero_staleness() {
         })
         .collect();
     let session = run_to_end(&[BASELINE, &requests].concat());
-    assert_eq!((metric_value(&session, "staleness-max"), metric_value(&session, "wrong")), (0, 0));
+    assert_eq!((metric_value(&session, "staleness-max"), metric_value(&session, "stale-reads")), (0, 0));
 }
 
-/// Covers two traps: after a heal, a follower hears the leader before it has caught up; and a
+/// Covers two edge cases: after a heal, a follower hears the leader before it has caught up; and a
 /// partitioned leader takes a while to step down.
 #[test]
 fn bounded_staleness_holds_under_partitions() {
@@ -160,7 +161,7 @@ fn bounded_staleness_holds_under_partitions() {
             "seed {seed}\nend 5s\nnetwork latency 2ms..6ms\ndisk sync 4ms\n\
              raft 3 nodes, reads within 300ms\nat 500ms transfer leader to n1\n\
              at 1s traffic c: 800/s, 80% get 20% put, keys uniform of 20, 6 clients\n\
-             at 1500ms cut n1 | n2 n3\nat 2500ms heal\nat 3s cut n3 | n1 n2\nat 4s heal\n"
+             at 1500ms partition n1 | n2 n3\nat 2500ms heal\nat 3s partition n3 | n1 n2\nat 4s heal\n"
         );
         let session = run_to_end(&text);
         let max_staleness = metric_value(&session, "staleness-max");
@@ -177,11 +178,11 @@ fn absent_read_concurrent_with_delete_is_fresh() {
         let text = format!(
             "seed 1\nend 3s\nnetwork latency 1ms\n{store}\nat 500ms c1: put x one\n\
              at 1s c1: delete x\nevery 1ms from 1s until 1010ms c2: get x\n\
-             expect linearizable\nexpect fresh\nexpect wrong = 0"
+             expect linearizable\nexpect fresh\nexpect stale-reads = 0"
         );
         let session = run_to_end(&text);
         assert!(session.verdicts().iter().all(|verdict| verdict.holds == Some(true)), "{store}");
-        assert_eq!(metric_value(&session, "wrong"), 0, "{store}");
+        assert_eq!(metric_value(&session, "stale-reads"), 0, "{store}");
     }
 }
 

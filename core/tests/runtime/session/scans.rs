@@ -31,8 +31,8 @@ const STORES: [(&str, &str, &str); 8] = [
         FAULTS_WITH_MIGRATION,
     ),
 ];
-const FAULTS: &str = "crash pause cut lose duplicate reorder";
-const FAULTS_WITH_MIGRATION: &str = "crash pause cut lose duplicate reorder join leave";
+const FAULTS: &str = "crash pause partition lose duplicate reorder";
+const FAULTS_WITH_MIGRATION: &str = "crash pause partition lose duplicate reorder join leave";
 
 fn run(text: &str) -> Session {
     let mut session = Session::open(LABS, text);
@@ -159,7 +159,7 @@ fn scans_keep_consistency_under_faults() {
 fn a_scan_that_misses_a_new_key_is_caught() {
     let session = run(
         "raft 3 nodes, reads local\nload 20 keys \"k{n}\"\nend 4s\nat 1s traffic 200/s, ycsb e\n\
-         at 1s cut n1 | n2 n3\nexpect fresh\nexpect linearizable\n",
+         at 1s partition n1 | n2 n3\nexpect fresh\nexpect linearizable\n",
     );
     assert!(session.verdicts().iter().map(|it| it.holds).eq([Some(false); 2]));
 }
@@ -179,5 +179,5 @@ fn scan_verdict_disclaims_snapshot_semantics() {
         "ring 3 nodes\nload 9 keys \"k{n}\"\nat 1s c1: scan k 9\nend 2s\nexpect linearizable\n",
     );
     assert_holds(&session);
-    assert!(session.verdicts()[0].reason.ends_with("no snapshot."));
+    assert!(session.verdicts()[0].reason.ends_with("not as snapshots."));
 }

@@ -37,7 +37,7 @@ fn shrink_and_check(text: &str, expectation: &str) -> Session {
     session.run_to_end();
     let verdicts = session.verdicts();
     let verdict = verdicts.iter().find(|verdict| verdict.text == expectation);
-    let verdict = verdict.unwrap_or_else(|| panic!("it is still expected: {}", shrinker.text()));
+    let verdict = verdict.unwrap_or_else(|| panic!("expectation should survive shrinking: {}", shrinker.text()));
     assert_eq!(verdict.holds, Some(false), "{}", shrinker.text());
     assert_eq!(verdict.basis, VerdictBasis::Measured, "{}", shrinker.text());
     assert!(session.diagnostics().is_empty(), "{}", shrinker.text());
@@ -64,7 +64,7 @@ expect read p99 < 50ms\n",
 fn throughput_failure_keeps_traffic() {
     let session = shrink_and_check(
         "seed 1\nend 6s\nring a: 3 nodes, 8 vnodes\nload 50 keys \"user:{n}\"
-traffic c: 100/s, 100% get, keys uniform, 4 clients\nat 1s say \"soon\"\nat 2s crash n1 n2
+traffic c: 100/s, 100% get, keys uniform, 4 clients\nat 1s caption \"soon\"\nat 2s crash n1 n2
 expect throughput > 80\n",
         "throughput > 80",
     );
@@ -76,7 +76,7 @@ expect throughput > 80\n",
 fn id_failure_keeps_clock_skew() {
     let session = shrink_and_check(
         "seed 1\nend 8s\nids a: snowflake, 3 nodes, 1000/s each, 3000 ids, backwards refuse
-at 200ms say \"soon\"\nat 500ms skew n2 -300ms\nexpect refused = 0\n",
+at 200ms caption \"soon\"\nat 500ms skew n2 -300ms\nexpect refused = 0\n",
         "refused = 0",
     );
     assert!(session.text().contains("skew n2"), "{}", session.text());
@@ -86,7 +86,7 @@ at 200ms say \"soon\"\nat 500ms skew n2 -300ms\nexpect refused = 0\n",
 fn keeps_node_named_in_expectation() {
     let session = shrink_and_check(
         "seed 1\nend 5s\nring a: 4 nodes, 8 vnodes\nload 50 keys \"user:{n}\"\nat 1s join n5
-at 2s say \"two\"\nexpect keys(n5) = 0\n",
+at 2s caption \"two\"\nexpect keys(n5) = 0\n",
         "keys(n5) = 0",
     );
     assert!(session.text().contains("join n5"), "{}", session.text());
@@ -102,7 +102,7 @@ fn continuation_lines_stay_with_statement() {
 #[test]
 fn violated_invariant_does_not_become_untested() {
     let session = shrink_and_check(
-        "seed 1\nend 6s\nring a: 1 node\nat 500ms say \"soon\"\nat 1s c1: put x 1\nat 2s wipe n1
+        "seed 1\nend 6s\nring a: 1 node\nat 500ms caption \"soon\"\nat 1s c1: put x 1\nat 2s wipe n1
 at 3s restart n1\nexpect durable\n",
         "durable",
     );
@@ -115,7 +115,7 @@ at 3s restart n1\nexpect durable\n",
 
 #[test]
 fn untested_invariant_does_not_become_violated() {
-    let text = "seed 1\nend 6s\nring a: 1 node\nat 1s say \"soon\"\nat 2s c1: get x\nat 3s wipe n1
+    let text = "seed 1\nend 6s\nring a: 1 node\nat 1s caption \"soon\"\nat 2s c1: get x\nat 3s wipe n1
 expect fresh\n";
     let mut shrinker = Shrinker::new(LABS, text, "fresh");
     while !shrinker.step() {}
@@ -128,7 +128,7 @@ expect fresh\n";
 fn preserves_recovery_and_passing_expectations() {
     let session = shrink_and_check(
         "seed 1\nend 12s\nraft 3 nodes\ntraffic c: 50/s, 50% get 50% put, keys uniform of 5, 3 clients
-at 1s say \"soon\"\nat 2s cut n1\nat 3s heal\nat 4s crash n1 n2 n3\nat 7s restart n1 n2 n3\nat 8s say \"over\"
+at 1s caption \"soon\"\nat 2s partition n1\nat 3s heal\nat 4s crash n1 n2 n3\nat 7s restart n1 n2 n3\nat 8s caption \"over\"
 expect failed = 0\nexpect linearizable\nexpect eventually idle < 900ms\n",
         "failed = 0",
     );
@@ -140,7 +140,7 @@ expect failed = 0\nexpect linearizable\nexpect eventually idle < 900ms\n",
 #[test]
 fn partial_outage_does_not_become_total() {
     let session = shrink_and_check(
-        "seed 1\nend 9s\nring 5 nodes\nload 50 keys \"k:{n}\"\nat 1s say \"soon\"\nat 2s crash n1
+        "seed 1\nend 9s\nring 5 nodes\nload 50 keys \"k:{n}\"\nat 1s caption \"soon\"\nat 2s crash n1
 expect always unavailable-now = 0\n",
         "always unavailable-now = 0",
     );
@@ -149,8 +149,8 @@ expect always unavailable-now = 0\n",
 
 #[test]
 fn preserves_which_invariant_is_violated() {
-    let text = "seed 1\nend 6s\nraft 3 nodes, snapshot every 4kB\nbug forget-clients
-traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s say \"soon\"\nat 3s wipe n1\nat 4s restart n1
+    let text = "seed 1\nend 6s\nraft 3 nodes, snapshot every 4kB\nbug snapshot-loses-dedup
+traffic c: 200/s, 100% put, keys uniform of 5, 5 clients\nat 2s caption \"soon\"\nat 3s wipe n1\nat 4s restart n1
 expect agreement\nexpect durable\n";
     let before = run(Session::open(LABS, text));
     let violated = |session: &Session| {

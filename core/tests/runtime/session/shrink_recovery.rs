@@ -5,6 +5,7 @@ use shardlab::session::shrink::recovery::recoveries;
 #[test]
 fn recoveries_are_paired_with_faults() {
     let header = "raft 3 nodes\ngroup left: n1 n2\ndisk n3 size 1MB\n";
+    /// (line of a recovery, lines of the faults that it undoes). The header is lines 1 to 3.
     type RecoveryLines = &'static [(u32, &'static [u32])];
     let cases: [(&str, RecoveryLines); 22] = [
         ("at 1s crash n1\nat 2s restart n1\n", &[(5, &[4])]),
@@ -13,7 +14,7 @@ fn recoveries_are_paired_with_faults() {
         ("at 1s crash left\nat 2s restart n1\nat 3s restart n2\n", &[(5, &[4]), (6, &[4])]),
         ("at 1s crash n1\nat 2s restart n1\nat 3s restart n1\n", &[(5, &[4])]),
         ("at 1s pause n1\nat 2s crash n2\nat 3s resume n1\n", &[(6, &[4])]),
-        ("at 1s cut n1\nat 2s cut n2 -> n3\nat 3s heal\n", &[(6, &[4, 5])]),
+        ("at 1s partition n1\nat 2s partition n2 -> n3\nat 3s heal\n", &[(6, &[4, 5])]),
         ("at 1s lose 9%\nat 2s lose 0%\n", &[(5, &[4])]),
         ("at 1s lose 9%\nat 2s reorder 0%\n", &[]),
         ("at 1s lose n1 9%\nat 2s lose 0%\n", &[(5, &[4])]),

@@ -1,3 +1,4 @@
+use super::METRIC_SCALE;
 use shardlab::LABS;
 use shardlab::metric::peaks::CHART_BUCKETS;
 use shardlab::session::{Duration, FaultInterval, Session, Time};
@@ -35,7 +36,7 @@ fn charts_agree_with_metrics() {
         let name = &view.name;
         assert!(answered > 500);
         assert_eq!(
-            (answered + failed) as i64 * 1_000_000,
+            (answered + failed) as i64 * METRIC_SCALE,
             metric_value(format!("operations({name})"))
         );
         let p99 = view.cdf.iter().find(|step| step.1 * 1_000 >= answered * 990).map(|step| step.0);
@@ -91,7 +92,7 @@ fn narrated_scenario_is_not_a_comparison() {
     let compares = |text: &str| Session::open(LABS, text).is_comparison();
     assert!(compares(TEXT));
     assert!(!compares("end 2s\nring a: 3 nodes\nring b: 3 nodes\n"));
-    assert!(!compares(&format!("{TEXT}at 1s say \"One.\"\nat 2s say \"Two.\"\n")));
+    assert!(!compares(&format!("{TEXT}at 1s caption \"One.\"\nat 2s caption \"Two.\"\n")));
     assert!(
         compares("transfers 2 clients\n") && compares("transfers a: saga\ntransfers b: saga\n")
     );
@@ -117,7 +118,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
     let all = session.latencies()[0].cdf.last().map_or(0, |step| step.1);
     assert!(answered > 500);
     assert_eq!(answered, all);
-    assert!(total_latency / answered > 400, "an answer takes longer than the work on one message");
+    assert!(total_latency / answered > 400, "mean latency should exceed the cost of processing one message");
     assert!(cells().all(|cell| (cell.messages > 0) == (cell.bytes > 0)));
     // The peak queue length must match the `queue` metric.
     let final_metrics = session.final_metrics();
@@ -126,7 +127,7 @@ traffic  c: 300/s, 50% get 50% put, 4 clients
         .find(|metric| metric.name.starts_with("queue"))
         .map(|metric| metric.value);
     let max_queue = cells().map(|cell| cell.peak_queue_len).max().unwrap_or(0);
-    assert_eq!(queue, Some(i64::from(max_queue) * 1_000_000));
+    assert_eq!(queue, Some(i64::from(max_queue) * METRIC_SCALE));
     let free = run_with_series(&text.replace("node     message 400us\n", ""), 10_000);
     assert!(free.loads()[0].nodes.iter().flat_map(|it| &it.1).all(|cell| cell.peak_queue_len == 0));
 }
@@ -143,7 +144,7 @@ fn fault_period_lasts_until_recovery() {
     for (start, fault, recovery) in [
         ("node message 300us", "node n2 message 3ms", "node n2 message 300us"),
         ("", "node n2 slow 10x", "node n2 slow none"),
-        ("", "node n2 card 1MB/s", "node n2 card none"),
+        ("", "node n2 nic 1MB/s", "node n2 nic none"),
         ("disk sync 2ms", "disk n2 sync 50ms", "disk sync 2ms"),
         ("slow n1 2x", "slow n2 10x", "slow n2 1x"),
         ("", "slow n2 10x", "network slow none"),
@@ -155,7 +156,7 @@ fn fault_period_lasts_until_recovery() {
         assert_eq!(
             fault_periods(&format!("{start}\n{fault}\nat 3s {recovery}")),
             [],
-            "it gets better: {fault}"
+            "an improvement over the initial setting is not a fault: {fault}"
         );
     }
     let two = "at 1s slow n2 10x\nat 2s crash n1\nat 3s slow n2 1x\nat 4s restart n1";

@@ -16,6 +16,7 @@ fn checkpoints_are_even_and_denser_for_costly_events() {
         let positions = session.timeline().checkpoints().iter().map(Run::progress).chain([total]);
         let positions: Vec<u64> = positions.collect();
         let max_gap = positions.windows(2).map(|pair| pair[1] - pair[0]).max().unwrap_or(total);
+        // No gap may exceed an even spacing by 20 % or more.
         assert!(
             total > 400_000 && max_gap * 10 < total / max_checkpoints as u64 * 12,
             "{positions:?}"

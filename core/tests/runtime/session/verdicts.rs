@@ -5,9 +5,9 @@ use super::*;
 #[test]
 fn sometimes_reports_when_it_held() {
     let session = run_to_end(&format!("{TEXT}expect sometimes joins = 0\n"));
-    let verdict = session.verdicts().pop().expect("one more than the text has");
+    let verdict = session.verdicts().pop().expect("appended expectation should have a verdict");
     assert_eq!((verdict.holds, &*verdict.measured), (Some(true), "1"));
-    assert_eq!(verdict.reason, "It was so at 0s. By now 1: nodes that have joined.");
+    assert_eq!(verdict.reason, "Satisfied at 0s. Now 1: nodes that have joined.");
 }
 
 #[test]
@@ -31,7 +31,7 @@ traffic c: 1000000/s, 50 clients\nexpect lost = 0\nexpect always unavailable-now
 expect eventually lost = 0\nexpect sometimes joins = 0\nexpect always joins > 0
 expect linearizable\nexpect p99(b) > 0\n";
     let session = run_to_end(text);
-    let truncated = session.truncated().expect("a million events are not ten seconds of it");
+    let truncated = session.truncated().expect("run should hit the event limit");
     assert!(truncated.at < Time(1_000_000) && truncated.events >= 1_000_000, "{truncated:?}");
     assert_eq!(session.end(), truncated.at);
     // Truncation does not change the timeline's bucket width.
@@ -40,12 +40,12 @@ expect linearizable\nexpect p99(b) > 0\n";
     let holds: Vec<_> = verdicts.iter().map(|verdict| verdict.holds).collect();
     assert_eq!(holds, [None, None, None, Some(true), Some(false), None, None]);
     for verdict in verdicts.iter().filter(|verdict| verdict.holds.is_none()) {
-        assert!(verdict.reason.contains("cut at"), "{verdict:?}");
+        assert!(verdict.reason.contains("truncated at"), "{verdict:?}");
         assert!(verdict.at.is_none() && verdict.measured.len() > 1 || verdict.measured == "0");
     }
     assert!(!session.holds());
     let session = run_to_end("end 10s\nring 3 nodes\ntraffic c: 1000000/s, 50 clients\n");
-    assert!(!session.holds(), "that nothing was expected of it does not make it whole");
+    assert!(!session.holds(), "a truncated run should not pass, even without expectations");
 }
 
 #[test]
@@ -119,7 +119,7 @@ fn eventually_deadline_counts_from_last_change() {
             true,
         ),
         (
-            "at 1s crash n1 n2 n3\nat 4s say \"away\"\n",
+            "at 1s crash n1 n2 n3\nat 4s caption \"still down\"\n",
             "eventually unavailable-now = 0 within 2s",
             false,
         ),
@@ -128,10 +128,10 @@ fn eventually_deadline_counts_from_last_change() {
             format!("ring 3 nodes\nload 10 keys \"k:{{n}}\"\nend 9s\n{text}expect {assertion}\n");
         let session = run_to_end(&text);
         assert!(session.diagnostics().is_empty(), "{text}: {:?}", session.diagnostics());
-        let verdict = session.verdicts().pop().expect("one is expected");
+        let verdict = session.verdicts().pop().expect("scenario should have a verdict");
         assert_eq!(verdict.holds, Some(expected), "{text}: {verdict:?}");
         if text.contains("operations") {
-            let prefix = "It is so only since 3.00";
+            let prefix = "Satisfied only since 3.00";
             assert!(verdict.reason.starts_with(prefix), "{}", verdict.reason);
             assert!(
                 verdict.reason.contains("after the start, and not within 1s"),
@@ -169,7 +169,7 @@ fn unexercised_invariant_is_untested() {
             let session = run_to_end(&format!(
                 "ring a: 3 nodes, 2 replicas\n{events}expect {not}{invariant}\n"
             ));
-            let verdict = session.verdicts().pop().expect("one is expected");
+            let verdict = session.verdicts().pop().expect("scenario should have a verdict");
             assert_eq!(verdict.is_untested(), !tested, "{events}{not}{invariant}: {verdict:?}");
             assert_eq!(verdict.holds, Some(tested && not.is_empty()), "{events}{not}{invariant}");
             assert_eq!(session.lanes().verdicts.is_empty(), !tested, "{events}{not}{invariant}");
@@ -179,7 +179,7 @@ fn unexercised_invariant_is_untested() {
     // A violation counts as tested even if another cluster was idle.
     let two = "ring a: 1 node\nring b: 1 node\nend 3s\nat 0.5s a.c1: put x 1\nat 1s wipe a.n1\n";
     let verdict = run_to_end(&format!("{two}expect durable\n")).verdicts().pop();
-    let verdict = verdict.expect("one is expected");
+    let verdict = verdict.expect("scenario should have a verdict");
     assert_eq!((verdict.holds, verdict.is_untested()), (Some(false), false), "{verdict:?}");
 }
 
@@ -199,7 +199,7 @@ fn checker_and_metrics_agree_on_operation_count() {
             run_to_end(&format!("{text}expect operations = {count}\nexpect linearizable\n"));
         let measured: Vec<String> =
             session.verdicts().into_iter().map(|verdict| verdict.measured).collect();
-        let checked = format!("{count} operations in order");
+        let checked = format!("{count} operations, linearizable");
         assert_eq!(measured, [format!("{count}"), checked], "{text}");
     }
 }

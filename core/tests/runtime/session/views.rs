@@ -5,12 +5,12 @@ use shardlab::LABS;
 
 #[test]
 fn partition_markers_name_both_sides() {
-    let cuts = "at 4s cut n1\nat 4.1s cut n1 n2 | n3\nat 4.2s cut n1 -> n3\nat 4.3s heal\n";
+    let cuts = "at 4s partition n1\nat 4.1s partition n1 n2 | n3\nat 4.2s partition n1 -> n3\nat 4.3s heal\n";
     let marks = run_to_end(&format!("{TEXT}{cuts}")).lanes().faults;
     let texts: Vec<&str> = marks.iter().rev().take(4).map(|mark| &*mark.text).collect();
-    let expected = ["cut off: n1", "cut apart: n1 n2 | n3", "cut: nothing from n1 to n3"];
+    let expected = ["isolated: n1", "partition: n1 n2 | n3", "one-way partition: n1 cannot reach n3"];
     assert_eq!(texts[1..].iter().rev().copied().collect::<Vec<_>>(), expected);
-    assert_eq!(texts[0], "the network is whole again");
+    assert_eq!(texts[0], "network healed");
 }
 
 #[test]
@@ -31,10 +31,10 @@ at 1s node n3 slow 10x\nat 3s node n3 slow none\nat 3s disk n3 lie none\nat 4s d
     let node_badges = |name: &str, badges: &[&str]| {
         (name.into(), badges.iter().map(|badge| (*badge).into()).collect())
     };
-    assert_eq!(badges(100_000), [node_badges("n3", &["disk lies"])]);
+    assert_eq!(badges(100_000), [node_badges("n3", &["fsync lies"])]);
     assert_eq!(
         badges(2_900_000),
-        [node_badges("n2", &["disk full"]), node_badges("n3", &["disk lies", "slow 10×"])]
+        [node_badges("n2", &["disk full"]), node_badges("n3", &["fsync lies", "slow 10×"])]
     );
     assert_eq!(badges(5_000_000), []);
 }
@@ -80,7 +80,7 @@ fn suggested_expectations_hold() {
     {
         let text = format!("end 1s\n{text}\nload 300 keys\ntraffic c: 50/s\n");
         let expectation =
-            Session::open(LABS, &text).scenario().suggested_expectation().expect("something runs");
+            Session::open(LABS, &text).scenario().suggested_expectation().expect("scenario should have a cluster");
         let session = run_to_end(&format!("{text}{expectation}\n"));
         let verdicts = session.verdicts();
         assert_eq!(verdicts.len(), 1, "{expectation}: {:?}", session.diagnostics());
@@ -96,7 +96,7 @@ fn read_mode_completions_are_per_lab() {
         all.into_iter().map(|item| item.word).collect()
     };
     let has =
-        |text: &str, word: &str| completions(text).iter().any(|completions| completions == word);
+        |text: &str, word: &str| completions(text).iter().any(|candidate| candidate == word);
     assert!(has("raft 3 nodes, reads ", "index") && !has("raft 3 nodes, reads ", "QUORUM"));
     // An operation may target either cluster.
     let by = "raft a: 3 nodes\nquorum b: 3 nodes\nc1: get x by ";
@@ -123,12 +123,12 @@ fn disks_and_nics_have_separate_queues() {
         assert!(session.diagnostics().is_empty(), "{:?}", session.diagnostics());
         session.verdicts()
     };
-    let expectations = "expect disk queue > 3\nexpect disk-queue(n1) > 0\nexpect card queue > 3\n";
-    let slow = verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 card 20kB/s\n", expectations);
+    let expectations = "expect disk queue > 3\nexpect disk-queue(n1) > 0\nexpect nic queue > 3\n";
+    let slow = verdicts_with("disk sync 40ms, single\nnode n1 n2 n3 nic 20kB/s\n", expectations);
     assert!(slow.iter().all(|verdict| verdict.holds == Some(true)), "{slow:?}");
     let plain = verdicts_with("", expectations);
     assert_eq!(plain[2].holds, Some(false));
-    assert!(plain[2].reason.contains("No network card here has a limit"), "{}", plain[2].reason);
+    assert!(plain[2].reason.contains("no network card has a rate limit"), "{}", plain[2].reason);
 }
 
 #[test]

@@ -8,6 +8,7 @@ fn run_to_end(text: &str) -> Session {
     session
 }
 
+/// Run-time warnings, as (line number, message).
 fn warning_lines(session: &Session) -> Vec<(u32, String)> {
     let warnings = session.runtime_warnings();
     assert!(warnings.iter().all(|warning| warning.is_warning));
@@ -22,30 +23,30 @@ fn warns_on_count_compared_with_percentage() {
     let warnings = warning_lines(&run_to_end(text));
     let lines: Vec<u32> = warnings.iter().map(|(line, _)| *line).collect();
     assert_eq!(lines, [4, 7, 9], "{warnings:?}");
-    assert!(warnings[0].1.contains("failed is a count and no share"), "{warnings:?}");
+    assert!(warnings[0].1.contains("`failed` is a count, not a fraction"), "{warnings:?}");
 }
 
 #[test]
 fn warns_on_statement_without_effect() {
     for (statement, reason) in [
-        ("at 1s drop n1 -> c9", Some("it met no message, as none was on its way from n1 to c9")),
-        ("at 1s duplicate n1 -> c9", Some("it met no message")),
-        ("at 1s delay n1 -> c9 by 5ms", Some("it met no message")),
+        ("at 1s drop n1 -> c9", Some("no message was in flight from n1 to c9")),
+        ("at 1s duplicate n1 -> c9", Some("no message was in flight")),
+        ("at 1s delay n1 -> c9 by 5ms", Some("no message was in flight")),
         ("at 1s drop n1 -> c9 7", Some("fewer than 7")),
-        ("at 1s edit n1 -> c9 term 7", Some("or it says no such thing")),
-        ("every 1s drop n1 -> c9", Some("it met no message")),
-        ("when n2 crashed  drop n1 -> c9", Some("it met no message")),
+        ("at 1s edit n1 -> c9 term 7", Some("or the message has no such field")),
+        ("every 1s drop n1 -> c9", Some("no message was in flight")),
+        ("when n2 crashed  drop n1 -> c9", Some("no message was in flight")),
         ("when n3 crashed  drop n1 -> c9", None),
-        ("at 3s crash n2", Some("off already")),
-        ("at 3s pause n2", Some("did not run")),
-        ("at 1s resume n1", Some("did not stand still")),
-        ("at 3s campaign n2", Some("was off")),
-        ("at 3s snapshot n2", Some("was off")),
+        ("at 3s crash n2", Some("already down")),
+        ("at 3s pause n2", Some("was not running")),
+        ("at 1s resume n1", Some("was not paused")),
+        ("at 3s campaign n2", Some("was down")),
+        ("at 3s snapshot n2", Some("was down")),
         ("at 3s campaign n1", None),
         ("at 3s snapshot n1", None),
         ("at 1s crash n1", None),
-        ("at 1s join n2", Some("been here before")),
-        ("at 1s heal", Some("whole already")),
+        ("at 1s join n2", Some("already joined")),
+        ("at 1s heal", Some("was not partitioned")),
     ] {
         let text =
             format!("seed 1\nend 5s\nraft 3 nodes\nat 2s crash n2\n{statement}\nat 4s c9: get x\n");
@@ -79,7 +80,7 @@ fn no_warning_if_any_repetition_had_effect() {
 
 #[test]
 fn ineffective_nemesis_fault_is_named() {
-    let text = "seed 1\nend 9s\nraft 5 nodes\nnemesis double crash, every 1s, from 1s, until 9s\n\
+    let text = "seed 1\nend 9s\nraft 5 nodes\nnemesis replay crash, every 1s, from 1s, until 9s\n\
          network latency 1ms..3ms\ntraffic c: 90/s, 50% get 50% put, 4 clients\n";
     let per_seed = (0..20)
         .map(|seed| warning_lines(&run_to_end(&text.replace("seed 1", &format!("seed {seed}")))));
@@ -89,7 +90,7 @@ fn ineffective_nemesis_fault_is_named() {
         per_seed.iter().all(|warnings| warnings.len() == 1 && warnings[0].0 == 4),
         "{per_seed:?}"
     );
-    assert!(per_seed[0][0].1.starts_with("\"double\" changed nothing in this run: it met no"));
+    assert!(per_seed[0][0].1.starts_with("nemesis fault `replay` had no effect in this run: no message"));
 }
 
 #[test]
@@ -98,8 +99,8 @@ fn rejected_command_reports_reason() {
         "seed 1\nend 9s\nraft 3 nodes\nat 2s members n1 n2\nat 4s transfer leader to n3\n",
     ));
     assert!(warnings.len() == 1 && warnings[0].0 == 5, "{warnings:?}");
-    assert!(warnings[0].1.starts_with("It was refused: n"), "{warnings:?}");
-    assert!(warnings[0].1.contains("that node has no vote"), "{warnings:?}");
+    assert!(warnings[0].1.starts_with("command failed: n"), "{warnings:?}");
+    assert!(warnings[0].1.contains("the node is not a voter"), "{warnings:?}");
 }
 
 #[test]
@@ -108,7 +109,7 @@ fn rejected_group_command_warns_once() {
     let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 4s\n{text}")));
     let lines: Vec<u32> = warnings.iter().map(|it| it.0).collect();
     assert_eq!(lines, [5, 6], "{warnings:?}");
-    assert!(warnings[0].1.contains("takes part already"), "{warnings:?}");
+    assert!(warnings[0].1.contains("already a member"), "{warnings:?}");
 }
 
 #[test]
@@ -130,27 +131,27 @@ fn rejected_nemesis_commands_do_not_warn() {
         assert_eq!(warning_lines(&session), [], "{:?}", session.timeline().rejections());
         rejected += session.timeline().rejections().len();
     }
-    assert!(rejected > 0, "nothing was refused, so nothing was tested");
+    assert!(rejected > 0, "test should exercise at least one rejection");
 }
 
 #[test]
 fn pending_command_reports_blocker() {
     for (text, line, reason) in [
-        ("ring 4 nodes\nload 99 keys\nat 2s crash n2\nat 3s leave n2", 6, "n2: it waits for n2"),
+        ("ring 4 nodes\nload 99 keys\nat 2s crash n2\nat 3s leave n2", 6, "n2: the change is blocked by n2"),
         ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s leave n2", 6, "controller"),
-        ("ring 2 nodes\nload 99 keys\nat 2s leave n1\nat 5s leave n2", 6, "nobody would be left"),
+        ("ring 2 nodes\nload 99 keys\nat 2s leave n1\nat 5s leave n2", 6, "no node would remain"),
         ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s join n9", 6, "controller"),
         ("ring 4 nodes\nload 99 keys\nat 2s crash controller\nat 3s weight n1 2", 6, "controller"),
-        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s leave n3", 5, "n3: nobody leads"),
-        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s members n1 n3", 5, "nobody leads"),
-        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s transfer leader to n3", 5, "nobody leads"),
-        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s join n4", 5, "n4: nobody leads"),
-        ("raft 3 nodes\nat 2s crash n3\nat 3s leave n3", 5, "n3: it is off"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s leave n3", 5, "n3: there is no leader"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s members n1 n3", 5, "there is no leader"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s transfer leader to n3", 5, "there is no leader"),
+        ("raft 3 nodes\nat 2s crash n1 n2\nat 3s join n4", 5, "n4: there is no leader"),
+        ("raft 3 nodes\nat 2s crash n3\nat 3s leave n3", 5, "n3: the node is down"),
     ] {
         let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
         assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
         assert!(
-            warnings[0].1.starts_with("It has not come about by the end"),
+            warnings[0].1.starts_with("command did not complete by the end"),
             "{text}: {warnings:?}"
         );
         assert!(warnings[0].1.contains(reason), "{text}: {warnings:?}");
@@ -163,17 +164,17 @@ fn warns_on_command_for_down_or_absent_node() {
         (
             "raft 3 nodes\nat 2s crash n3\nat 3s transfer leader to n3",
             5,
-            "gives the hand-over up, as that node does not take it",
+            "aborts the leadership transfer",
         ),
-        ("raft 3 nodes\nat 3s transfer leader to n4\nat 5s join n4", 4, "when it came: n4"),
-        ("raft 3 nodes\nat 3s members n1 n2 n4\nat 5s join n4", 4, "when it came: n1 n2 n4"),
-        ("raft 3 nodes\nat 3s learner n4\nat 5s campaign n4", 5, "that node has no vote"),
+        ("raft 3 nodes\nat 3s transfer leader to n4\nat 5s join n4", 4, "did not exist yet: n4"),
+        ("raft 3 nodes\nat 3s members n1 n2 n4\nat 5s join n4", 4, "did not exist yet: n1 n2 n4"),
+        ("raft 3 nodes\nat 3s learner n4\nat 5s campaign n4", 5, "the node is not a voter"),
         ("raft 3 nodes\nat 3s leave n3\nat 5s transfer leader to n3", 5, "has no vote"),
-        ("raft 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "was not there yet"),
-        ("ring 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "was not there yet"),
-        ("range 3 nodes\nat 3s move k to n4\nat 5s join n4", 4, "n4 was not there yet"),
-        ("range 3 nodes\nat 3s crash n2\nat 4s move zz to n2", 5, "it waits for n2"),
-        ("range 3 nodes\nat 3s crash controller\nat 4s split m", 5, "the table was off"),
+        ("raft 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "had not joined yet"),
+        ("ring 3 nodes\nat 3s leave n4\nat 5s join n4", 4, "had not joined yet"),
+        ("range 3 nodes\nat 3s move k to n4\nat 5s join n4", 4, "n4 had not joined yet"),
+        ("range 3 nodes\nat 3s crash n2\nat 4s move zz to n2", 5, "the change is blocked by n2"),
+        ("range 3 nodes\nat 3s crash controller\nat 4s split m", 5, "the controller was down"),
     ] {
         let warnings = warning_lines(&run_to_end(&format!("seed 1\nend 9s\n{text}\n")));
         assert!(warnings.len() == 1 && warnings[0].0 == line, "{text}: {warnings:?}");
@@ -195,12 +196,12 @@ fn completed_or_reverted_commands_do_not_warn() {
 
 #[test]
 fn warnings_after_edit_match_fresh_run() {
-    let text = "seed 1\nend 6s\nraft 3 nodes\nat 1s say \"one\"\nat 2s drop n1 -> c9\n\
+    let text = "seed 1\nend 6s\nraft 3 nodes\nat 1s caption \"one\"\nat 2s drop n1 -> c9\n\
                 when n2 crashed  drop n1 -> c9\nat 3s crash n2\nat 4s c9: get x\nat 5s crash n2\n";
     let mut session = run_to_end(text);
     for (from, to) in [
         ("at 5s crash n2\n", "at 5s crash n1\n"),
-        ("at 5s crash n1\n", "at 5s say \"two\"\nat 5s crash n2\n"),
+        ("at 5s crash n1\n", "at 5s caption \"two\"\nat 5s crash n2\n"),
         ("seed 1\n", "seed 1\ntitle A line above\n"),
     ] {
         let edited = session.text().replace(from, to);

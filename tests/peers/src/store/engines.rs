@@ -1,4 +1,4 @@
-//! Four engines behind one small trait: the core's two, redb and fjall.
+//! A common interface to our LSM tree and B-tree, redb and fjall.
 
 use std::hint::black_box;
 use std::path::Path;
@@ -16,16 +16,16 @@ use super::files::{Disk, KEY_BYTES, VALUE_BYTES, key, value};
 
 /// Cache size in bytes.
 const CACHE: u64 = 8 << 20;
-/// A memtable, and the log between two checkpoints.
+/// Memtable size, and the B-tree's WAL size between checkpoints.
 const MEMTABLE: u64 = 2 << 20;
 const BLOCK: u32 = 4096;
 
 pub(crate) trait Store {
-    /// Writes a value, and returns once it is as safe as was asked for.
+    /// Writes a value that encodes sequence number `seq`, with the configured durability.
     fn put(&mut self, key: u32, number: u32);
-    /// The number of the write that a key has last seen, from the bytes of its value.
+    /// Returns the sequence number of the key's latest write.
     fn get(&mut self, key: u32) -> Option<u32>;
-    /// Waits for what goes on in the background.
+    /// Waits for background flushes and compactions.
     fn quiesce(&mut self);
 }
 
@@ -52,7 +52,7 @@ fn btree() -> EngineConfig {
     EngineConfig::Btree(btree::BtreeConfig { page: BLOCK, cache: CACHE, log: MEMTABLE })
 }
 
-/// An engine of the core with its disk. Its work in the background is done between the operations, on the same thread.
+/// One of our engines on real files. Background work runs between operations, on the same thread.
 struct ShardlabStore {
     engine: DiskEngine,
     disk: Disk,
@@ -79,7 +79,7 @@ impl ShardlabStore {
         }
     }
 
-    /// Ends a read or a write; false if nothing is under way.
+    /// Completes one pending read or write. Returns `false` if there is none.
     fn step(&mut self) -> bool {
         let mut out = EngineOutput::default();
         if let Some(read) = self.reads.pop() {
@@ -103,7 +103,7 @@ impl ShardlabStore {
             if let Some(answer) = self.answer.take() {
                 return answer;
             }
-            assert!(self.step(), "{op:?} is answered");
+            assert!(self.step(), "{op:?} never completed");
         }
     }
 }
@@ -125,9 +125,9 @@ impl Store for ShardlabStore {
     }
 }
 
-/// The number at the start of a value.
+/// Reads the sequence number at the start of a value.
 fn number(value: &[u8]) -> u32 {
-    u32::from_le_bytes(black_box(value)[..4].try_into().expect("a whole value"))
+    u32::from_le_bytes(black_box(value)[..4].try_into().expect("slice has four bytes"))
 }
 
 struct Fjall {
@@ -138,33 +138,33 @@ struct Fjall {
 
 impl Fjall {
     fn new(dir: &Path, syncs: bool) -> Self {
-        let database = fjall::Database::builder(dir).cache_size(CACHE).open().expect("a folder");
+        let database = fjall::Database::builder(dir).cache_size(CACHE).open().expect("failed to open the database");
         let plain = || {
             KeyspaceCreateOptions::default()
                 .max_memtable_size(MEMTABLE)
                 .data_block_compression_policy(CompressionPolicy::all(CompressionType::None))
         };
-        let rows = database.keyspace("rows", plain).expect("a new keyspace");
+        let rows = database.keyspace("rows", plain).expect("failed to create the keyspace");
         Self { database, rows, syncs }
     }
 }
 
 impl Store for Fjall {
     fn put(&mut self, key_id: u32, number: u32) {
-        self.rows.insert(key(key_id), value(number)).expect("a write");
+        self.rows.insert(key(key_id), value(number)).expect("write failed");
         if self.syncs {
-            self.database.persist(PersistMode::SyncData).expect("a disk");
+            self.database.persist(PersistMode::SyncData).expect("flush failed");
         }
     }
 
     fn get(&mut self, key_id: u32) -> Option<u32> {
-        self.rows.get(key(key_id)).expect("a read").map(|value| number(&value))
+        self.rows.get(key(key_id)).expect("read failed").map(|value| number(&value))
     }
 
     fn quiesce(&mut self) {
-        // Its writer can keep the thread away that should lay a full memtable aside.
+        // Writes can starve fjall's background memtable rotation, so force it.
         if self.database.write_buffer_size() > MEMTABLE {
-            self.rows.rotate_memtable_and_wait().expect("a disk");
+            self.rows.rotate_memtable_and_wait().expect("flush failed");
         }
         let mut quiet = 0;
         while quiet < 5 {
@@ -188,7 +188,7 @@ impl Redb {
     fn new(dir: &Path, syncs: bool) -> Self {
         let mut builder = redb::Database::builder();
         let database = builder.set_cache_size(CACHE as usize).create(dir.join("redb"));
-        let mut it = Self { database: database.expect("a new file"), syncs };
+        let mut it = Self { database: database.expect("failed to create the file"), syncs };
         it.write(|_| {}, Durability::Immediate);
         it
     }
@@ -198,10 +198,10 @@ impl Redb {
         work: impl FnOnce(&mut redb::Table<'_, &[u8; KEY_BYTES], &[u8; VALUE_BYTES]>),
         durability: Durability,
     ) {
-        let mut transaction = self.database.begin_write().expect("one writer");
-        transaction.set_durability(durability).expect("no savepoint");
-        work(&mut transaction.open_table(ROWS).expect("a table"));
-        transaction.commit().expect("a disk");
+        let mut transaction = self.database.begin_write().expect("failed to begin a transaction");
+        transaction.set_durability(durability).expect("failed to set durability");
+        work(&mut transaction.open_table(ROWS).expect("failed to open the table"));
+        transaction.commit().expect("flush failed");
     }
 }
 
@@ -210,16 +210,16 @@ impl Store for Redb {
         let durability = if self.syncs { Durability::Immediate } else { Durability::None };
         self.write(
             |rows| {
-                rows.insert(&key(key_id), &value(number)).expect("a write");
+                rows.insert(&key(key_id), &value(number)).expect("write failed");
             },
             durability,
         );
     }
 
     fn get(&mut self, key_id: u32) -> Option<u32> {
-        let transaction = self.database.begin_read().expect("a read");
-        let rows = transaction.open_table(ROWS).expect("a table");
-        rows.get(&key(key_id)).expect("a read").map(|found| number(found.value()))
+        let transaction = self.database.begin_read().expect("read failed");
+        let rows = transaction.open_table(ROWS).expect("failed to open the table");
+        rows.get(&key(key_id)).expect("read failed").map(|found| number(found.value()))
     }
 
     fn quiesce(&mut self) {

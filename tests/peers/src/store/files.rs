@@ -20,19 +20,19 @@ pub(crate) const KEY_BYTES: usize = 16;
 
 const PAGE_HEADER_BYTES: usize = 20;
 
-/// A key as bytes, in the order of its numbers.
+/// Order-preserving key encoding.
 pub(crate) fn key(of: u32) -> [u8; KEY_BYTES] {
     u128::from(of).to_be_bytes()
 }
 
-/// What a write leaves: its number, and then what fills the value.
+/// A value consisting of the write's sequence number and padding.
 pub(crate) fn value(number: u32) -> [u8; VALUE_BYTES] {
     let mut value = [0x5a; VALUE_BYTES];
     value[..4].copy_from_slice(&number.to_le_bytes());
     value
 }
 
-/// One file, and where each of its blocks lies.
+/// A file, with the byte offset and length of each block.
 struct BlockFile {
     file: File,
     blocks: BTreeMap<u32, (u64, usize)>,
@@ -65,7 +65,7 @@ impl Disk {
                 FileChange::Remove(file) => {
                     self.flush(&mut written, &mut bytes);
                     if self.files.remove(&file).is_some() {
-                        fs::remove_file(self.path(file)).expect("a file that is there");
+                        fs::remove_file(self.path(file)).expect("failed to remove the file");
                     }
                 }
                 FileChange::Write(place, block) => {
@@ -73,7 +73,7 @@ impl Disk {
                     let block_file = self.files.entry(place.file).or_insert_with(|| {
                         let options =
                             File::options().read(true).write(true).create(true).open(path);
-                        let file = options.expect("a new file");
+                        let file = options.expect("failed to create the file");
                         BlockFile { file, blocks: BTreeMap::new(), end: 0 }
                     });
                     let at = match &block {
@@ -92,7 +92,7 @@ impl Disk {
                     let before = bytes.len();
                     encode(&block, &mut bytes);
                     let length = bytes.len() - before;
-                    let block_file = self.files.get_mut(&place.file).expect("it was made above");
+                    let block_file = self.files.get_mut(&place.file).expect("inserted above");
                     block_file.blocks.insert(place.block, (at, length));
                     block_file.end = block_file.end.max(at + length as u64);
                 }
@@ -105,15 +105,15 @@ impl Disk {
     fn flush(&self, written: &mut Option<(u32, u64)>, bytes: &mut Vec<u8>) {
         if let Some((file, at)) = written.take() {
             let file = &self.files[&file].file;
-            file.write_all_at(bytes, at).expect("room on the disk");
+            file.write_all_at(bytes, at).expect("write failed");
             if self.syncs {
-                file.sync_data().expect("a disk");
+                file.sync_data().expect("flush failed");
             }
         }
         bytes.clear();
     }
 
-    /// Reads blocks, all at once.
+    /// Reads consecutive blocks with one system call.
     pub(crate) fn read(&mut self, read: &BlockRead) -> Vec<Block> {
         let BlockAddr { file, block } = read.from;
         let Some(block_file) = self.files.get(&file) else {
@@ -126,7 +126,7 @@ impl Disk {
             return vec![Block::Torn; read.count as usize];
         };
         self.bytes.resize((last - from) as usize + length, 0);
-        block_file.file.read_exact_at(&mut self.bytes, *from).expect("what was written");
+        block_file.file.read_exact_at(&mut self.bytes, *from).expect("read failed");
         let block = |place: Option<&(u64, usize)>| match place {
             Some((at, length)) => decode(file, &self.bytes[(at - from) as usize..][..*length]),
             None => Block::Torn,
@@ -157,7 +157,7 @@ fn encode(block: &Block, bytes: &mut Vec<u8>) {
     match block {
         Block::WalRecord(entries) | Block::Data(entries) => encode_entries(entries, bytes),
         Block::Page(page) => {
-            // The keys of this measurement have 32 bits; the largest one stands for no bound.
+            // Benchmark keys fit in 32 bits. `u32::MAX` means unbounded.
             let [low, high] = [page.low, page.high].map(|key| key.min(u32::MAX.into()) as u32);
             for number in [page.id, page.height, low, high, page.size] {
                 put(number, bytes);
@@ -187,15 +187,15 @@ fn checksum_offset(block: &Block) -> Option<usize> {
 }
 
 fn number(bytes: &[u8], at: usize) -> u32 {
-    u32::from_le_bytes(bytes[at..at + 4].try_into().expect("four bytes"))
+    u32::from_le_bytes(bytes[at..at + 4].try_into().expect("slice has four bytes"))
 }
 
 fn decode_entries(bytes: &[u8]) -> Vec<Entry> {
-    assert_eq!(number(bytes, 4), XxHash3_64::oneshot(&bytes[8..]) as u32, "a whole block");
+    assert_eq!(number(bytes, 4), XxHash3_64::oneshot(&bytes[8..]) as u32, "checksum mismatch");
     let mut at = 8;
     let entry = |_| {
         let key = u32::from_be_bytes(
-            bytes[at + KEY_BYTES - 4..at + KEY_BYTES].try_into().expect("four bytes"),
+            bytes[at + KEY_BYTES - 4..at + KEY_BYTES].try_into().expect("slice has four bytes"),
         );
         let (len, seq) = (number(bytes, at + KEY_BYTES), number(bytes, at + KEY_BYTES + 4));
         let len = (len != u32::MAX).then_some(len);
@@ -205,7 +205,7 @@ fn decode_entries(bytes: &[u8]) -> Vec<Entry> {
     (0..number(bytes, 0)).map(entry).collect()
 }
 
-/// A block of a table or a leaf: engines keep all else in memory.
+/// Decodes an SSTable data block or a B-tree leaf. Other blocks stay in memory.
 fn decode(file: u32, bytes: &[u8]) -> Block {
     if file != PAGE_FILE {
         return Block::Data(decode_entries(bytes).into());

@@ -1,9 +1,9 @@
-//! The core's engines on a disk beside redb and fjall: an LSM and a B-tree, each against the better of the two.
+//! Compares our LSM tree and B-tree with the faster of redb and fjall.
 //!
-//! Method: all four have real files in one folder, 16-byte keys, values of 100 bytes, blocks of 4 kB, 8 MB of cache and
-//! no compression; both LSMs have memtables of 2 MB. Each write is a commit of its own, and each read a read of its own.
-//! Processor time of the whole process counts, so that what a peer does on other threads is not free; the engines take
-//! turns, and the median over rounds stands. The bytes are those that the process hands to the system and gets from it.
+//! All engines use real files, 16-byte keys, 100-byte values, 4 kB blocks, an 8 MB cache and no
+//! compression. Both LSM trees have 2 MB memtables. Each operation is its own transaction. Reports
+//! the median process CPU time, which includes background threads. I/O volume is measured at the
+//! system-call level.
 
 mod engines;
 mod files;
@@ -39,7 +39,7 @@ pub(crate) fn store() -> bool {
         dir.display()
     );
     let mut passed = true;
-    for (syncs, what) in [(false, "handed to the system"), (true, "synced")] {
+    for (syncs, what) in [(false, "buffered by the OS"), (true, "synced")] {
         println!("each write {what}{}", if syncs { "" } else { " (redb: kept in memory)" });
         let mut all = [[EngineStats::default(); ENGINES.len()]; ROUNDS];
         for round in &mut all {
@@ -54,7 +54,7 @@ pub(crate) fn store() -> bool {
         };
         println!(
             "{:>12} {:>10} {:>10} {:>9} {:>9} {:>9}",
-            "", "write", "read", "written", "fetched", "space"
+            "", "write", "read", "write amp", "read amp", "space amp"
         );
         for (at, (name, _)) in ENGINES.iter().enumerate() {
             println!(
@@ -71,7 +71,7 @@ pub(crate) fn store() -> bool {
                 [("writes", (|it| it.write) as fn(&EngineStats) -> f64), ("reads", |it| it.read)]
             {
                 let ratio = median(own, of) / median(2, of).min(median(3, of));
-                let label = format!("{what} of the {} beside the better peer", ENGINES[own].0);
+                let label = format!("{} {what} vs the faster peer", ENGINES[own].0);
                 passed &= report_target(&label, &format!("{ratio:.2}"), "at most 2", ratio <= 2.0);
             }
         }
@@ -89,7 +89,7 @@ fn dir() -> PathBuf {
 
 fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> EngineStats {
     let _ = std::fs::remove_dir_all(dir);
-    std::fs::create_dir_all(dir).expect("a folder for the files");
+    std::fs::create_dir_all(dir).expect("failed to create the directory");
     let mut store = open(dir);
     let mut newest = vec![None; COUNT as usize];
     let mut rng = Rng::derive(17, 1);
@@ -120,13 +120,13 @@ fn measure(dir: &Path, open: impl FnOnce(&Path) -> Box<dyn engines::Store>) -> E
     }
 }
 
-/// Seconds of processor time of all threads.
+/// CPU seconds of all threads.
 fn now() -> f64 {
     let time = clock_gettime(ClockId::ProcessCPUTime);
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-/// How many bytes this process has read and written so far, as Linux counts them; elsewhere nothing.
+/// Bytes `(read, written)` by this process. Zero except on Linux.
 fn io_bytes() -> (u64, u64) {
     let text = std::fs::read_to_string("/proc/self/io").unwrap_or_default();
     let line =
@@ -134,7 +134,7 @@ fn io_bytes() -> (u64, u64) {
     (line("rchar:").unwrap_or(0), line("wchar:").unwrap_or(0))
 }
 
-/// What all files in a folder take on the disk.
+/// Disk usage of `dir` in bytes.
 fn size(dir: &Path) -> u64 {
     let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
     let size = |entry: std::fs::DirEntry| match entry.metadata() {

@@ -3,7 +3,7 @@
 //! | `SHARDLAB_TEST_SCALE` | Meaning |
 //! | --- | --- |
 //! | unset or `quick` | A few seeds per sweep, for the edit-test loop. |
-//! | `full` | The counts of the full tier. |
+//! | `full` | Every seed and iteration that a test specifies. |
 //! | a whole number | That multiple of `full`, for soak runs. |
 //!
 //! `SHARDLAB_TEST_SEED=7` restricts sweeps to one seed, to replay a failure.

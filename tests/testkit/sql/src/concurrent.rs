@@ -6,11 +6,11 @@ use shardlab_base::Rng;
 pub const TABLE: &str = "create table test (id int primary key, value int, code int unique);
     insert into test values (1, 10, 1), (2, 20, 2), (3, 30, 3);";
 
-/// Creates `child`, which references `test`. Replace `RULES` with one of [`RULES`].
+/// Creates `child`, whose column `up` references its parent row in `test`. Replace the placeholder
+/// "RULES" with one of [`REFERENTIAL_ACTIONS`].
 pub const CHILDREN: &str = "create table child (id int primary key, up int references test RULES);
     insert into child values (1, 1), (2, 1), (3, 2), (4, null);";
 
-/// Referential actions.
 pub const RULES: [&str; 4] = [
     "",
     "on delete cascade on update cascade",

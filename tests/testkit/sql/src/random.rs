@@ -25,7 +25,8 @@ pub struct QueryGenerator {
     alias_count: u32,
 }
 
-/// Tables and their columns. Names of text columns start with `s`.
+/// Tables and their columns. A column's initial gives its type: `s` is text, `r` is real, `k` is
+/// the integer primary key, and any other is an integer.
 const TABLES: [(&str, &[&str]); 4] = [
     ("t1", &["a", "b", "s1"]),
     ("t2", &["a", "c", "s2"]),

@@ -7,7 +7,7 @@ use leptos::prelude::*;
 use shardlab_layout::halves::{ChangeRow, PeriodSummary, compare};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{BeforeAfterView, PeriodStats, Time, TimelineLanes};
+use shardlab_ui::player::session::{BeforeAfterView, PeriodStats, Time, TimelineLanes};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::measure::use_visibility;
@@ -33,20 +33,20 @@ fn period_stats(stats: &PeriodStats) -> PeriodSummary {
         answered: stats.completed as f64,
         failed: stats.failed as f64,
         mean: stats.mean.0 as f64,
-        quantiles: stats.percentiles.map(|times| times.map(|stats| stats.0 as f64)),
+        quantiles: stats.percentiles.map(|times| times.map(|latency| latency.0 as f64)),
     }
 }
 
 #[component]
-pub fn Halves(
+pub fn BeforeAfter(
     player: Player,
     /// Incremented whenever more of the trace has been aggregated.
-    read: RwSignal<u64>,
+    revision: RwSignal<u64>,
 ) -> impl IntoView {
     let faults = Memo::new(move |_| {
         let mut found = player.lanes.with(faults);
         if found.is_empty() {
-            found.push((player.read(|session| session.end().0) / 2, "the middle".to_owned()));
+            found.push((player.read(|session| session.end().0) / 2, "midpoint".to_owned()));
         }
         found
     });
@@ -65,7 +65,7 @@ pub fn Halves(
         })
     });
     let clusters = Memo::new(move |_| {
-        read.track();
+        revision.track();
         // Skip the warm-up: the initial election would make any fault look like an improvement.
         player.read(|session| {
             session.before_after(Time(split_time.get() / 2), Time(split_time.get()))
@@ -73,7 +73,7 @@ pub fn Halves(
     });
     let title = Memo::new(move |_| {
         format!(
-            "Before and after {}, without the first {}",
+            "Before and after {}, excluding {} of warm-up",
             unit::timestamp(split_time.get()),
             unit::timestamp(split_time.get() / 2)
         )
@@ -87,12 +87,12 @@ pub fn Halves(
         let faults = faults.get().into_iter();
         let faults =
             faults.map(|(at, text)| (Some(at), format!("{}: {text}", unit::timestamp(at))));
-        faults.chain([(None, "The moment shown".to_owned())]).map(button).collect_view()
+        faults.chain([(None, "Current time".to_owned())]).map(button).collect_view()
     };
     view! {
         <section class="halves" node_ref=node data-role="halves" aria-label="Before and after">
             <Tables title=title>
-                <div class="button-row" role="group" aria-label="Where the run is split">{buttons}</div>
+                <div class="button-row" role="group" aria-label="Split time">{buttons}</div>
                 <div class="bars">{move || clusters.with(|clusters| clusters.iter().map(|it| table(it, clusters.len() > 1)).collect_view())}</div>
             </Tables>
         </section>

@@ -3,10 +3,10 @@
 use leptos::either::EitherOf4;
 use leptos::prelude::*;
 
-use super::stage::{Halted, Stage};
+use super::stage::{HaltNotice, Stage};
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{Session, TraceDiff, TraceDiffStatus};
+use shardlab_ui::player::session::{Session, TraceDiff, TraceDiffStatus};
 use shardlab_ui::views::event::EventList;
 use shardlab_ui::widgets::button::Button;
 
@@ -18,12 +18,12 @@ pub struct ComparedBranch {
 }
 
 #[component]
-pub fn Branches(player: Player, beside: RwSignal<Option<ComparedBranch>>) -> impl IntoView {
+pub fn Branches(player: Player, compared_branch: RwSignal<Option<ComparedBranch>>) -> impl IntoView {
     let list = player.watch_run(Session::branches);
     view! {
         <div class="branches" data-role="branches">
             <p class="quiet">"Fork this run, change something, and see where the two diverge."</p>
-            <Button label="Fork this run" icon="branch" class="small" key="B" role_name="fork"
+            <Button label="Fork this run" icon="branch" class="small" shortcut="B" data_role="fork"
                 on_press=move |()| player.fork() />
             <ul>
                 {move || {
@@ -32,7 +32,7 @@ pub fn Branches(player: Player, beside: RwSignal<Option<ComparedBranch>>) -> imp
                         .enumerate()
                         .map(|(index, (name, text))| {
                             let branch = ComparedBranch { index: index as u32, name, text };
-                            view! { <Branch player=player branch=branch beside=beside /> }
+                            view! { <Branch player=player branch=branch compared_branch=compared_branch /> }
                         })
                         .collect_view()
                 }}
@@ -45,16 +45,16 @@ pub fn Branches(player: Player, beside: RwSignal<Option<ComparedBranch>>) -> imp
 fn Branch(
     player: Player,
     branch: ComparedBranch,
-    beside: RwSignal<Option<ComparedBranch>>,
+    compared_branch: RwSignal<Option<ComparedBranch>>,
 ) -> impl IntoView {
     let index = branch.index;
     let name = branch.name.clone();
     let is_compared = Memo::new(move |_| {
-        beside.with(|beside| beside.as_ref().is_some_and(|compared| compared.index == index))
+        compared_branch.with(|compared_branch| compared_branch.as_ref().is_some_and(|compared| compared.index == index))
     });
     let text = StoredValue::new(branch.text.clone());
     let compare = move |()| {
-        beside.set(if is_compared.get_untracked() { None } else { Some(branch.clone()) });
+        compared_branch.set(if is_compared.get_untracked() { None } else { Some(branch.clone()) });
     };
     let label =
         Memo::new(move |_| if is_compared.get() { "Stop comparing" } else { "Compare" }.to_owned());
@@ -62,8 +62,8 @@ fn Branch(
         <li class="branch" data-branch=index>
             <header class="panel-part-head">
                 <h3>{name}</h3>
-                <Button label="Open" class="small" role_name="branch-open" on_press=move |()| { beside.set(None); player.switch_branch(index); } />
-                <Button label=label class="small" role_name="branch-compare" on_press=compare />
+                <Button label="Open" class="small" data_role="branch-open" on_press=move |()| { compared_branch.set(None); player.switch_branch(index); } />
+                <Button label=label class="small" data_role="branch-compare" on_press=compare />
             </header>
             <Show when=move || is_compared.get()><Divergence player=player text=text.get_value() /></Show>
         </li>
@@ -101,14 +101,14 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
     view! {
         <div class="branch-difference" data-role="difference">
             {move || match status.get() {
-                TraceDiffStatus::InProgress(same) => EitherOf4::A(view! { <p>{format!("Comparing: {} events are the same so far.", unit::with_commas(same.into()))}</p> }),
-                TraceDiffStatus::Halted(same) => EitherOf4::B(view! { <p>{format!("{} events are the same; then a run waits before one that takes long.", unit::with_commas(same.into()))}</p> }),
-                TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"Nothing differs."</p> }),
+                TraceDiffStatus::InProgress(same) => EitherOf4::A(view! { <p>{format!("Comparing: {} events match so far.", unit::with_commas(same.into()))}</p> }),
+                TraceDiffStatus::Halted(same) => EitherOf4::B(view! { <p>{format!("{} events match; one run is halted before a long-running statement.", unit::with_commas(same.into()))}</p> }),
+                TraceDiffStatus::Identical => EitherOf4::C(view! { <p>"The traces are identical."</p> }),
                 TraceDiffStatus::Diverged(divergence) => EitherOf4::D(view! {
                     <p>{format!("First divergence: event {}.", divergence.seq)}</p>
-                    <h4>"Here"</h4>
+                    <h4>"Current run"</h4>
                     <EventList player=player events=Vec::from_iter(divergence.here) />
-                    <h4>"In the fork"</h4>
+                    <h4>"Fork"</h4>
                     <EventList player=player events=Vec::from_iter(divergence.there) />
                 }),
             }}
@@ -118,16 +118,16 @@ fn Divergence(player: Player, text: String) -> impl IntoView {
 
 /// A branch's stage, synchronized with the main player's clock.
 #[component]
-pub fn BesideStage(player: Player, branch: ComparedBranch) -> impl IntoView {
+pub fn BranchStage(player: Player, branch: ComparedBranch) -> impl IntoView {
     let other = player.open_sibling(&branch.text);
     Effect::new(move || other.follow(player));
     other.request_frames();
-    let label = format!("The fork {}", branch.name);
+    let label = format!("Fork: {}", branch.name);
     view! {
         <div class="beside" data-role="beside">
             <p class="beside-name">{branch.name}</p>
             <Stage player=other label=label />
-            <Halted player=other />
+            <HaltNotice player=other />
         </div>
     }
 }

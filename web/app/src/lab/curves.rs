@@ -7,6 +7,7 @@ use std::time::Duration;
 use super::metrics::{comparison_profile, expectation_bands};
 use super::variants::VariantRuns;
 use crate::panels::worker_boundary::WorkerBoundary;
+use crate::capitalize;
 use shardlab_layout::answer::describe_knee;
 use shardlab_layout::chart::{AxisSpec, Plot, PlotSeries};
 use shardlab_layout::places::{PLACEMENT_COMPARISON, VARIATION_CURVE, VNODES_PARAMETER};
@@ -20,11 +21,12 @@ use shardlab_worker::parameter_sweep::{VariantResult, Variants};
 /// The idle time after an edit before the variants are run again.
 const DEBOUNCE: Duration = Duration::from_millis(700);
 const FIT_SAMPLES: u32 = 32;
+/// Adding this to a color index selects the same color with a dashed line.
+const DASHED: usize = 8;
+/// An axis becomes logarithmic at about this ratio of its largest to its smallest value.
+const X_LOG_SCALE_RATIO: f64 = 8.0;
+const Y_LOG_SCALE_RATIO: f64 = 30.0;
 
-fn capitalize(text: &str) -> String {
-    let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_uppercase().chain(letters).collect())
-}
 
 fn x_axis_title(parameter: &str) -> &'static str {
     let known =
@@ -34,7 +36,7 @@ fn x_axis_title(parameter: &str) -> &'static str {
 
 /// Plots one metric against the parameter, with a line per cluster.
 fn plot(members: &[VariantResult], names: &[String], parameter: &str, curve: CurveSpec) -> Plot {
-    let CurveSpec(metric_name, title, unit, scale) = curve;
+    let CurveSpec { metric: metric_name, title, unit, scale } = curve;
     let mut sorted: Vec<&VariantResult> =
         members.iter().filter(|member| member.amount.is_some()).collect();
     sorted.sort_by(|a, b| a.amount.unwrap_or_default().total_cmp(&b.amount.unwrap_or_default()));
@@ -61,9 +63,8 @@ fn plot(members: &[VariantResult], names: &[String], parameter: &str, curve: Cur
                 .map(|step| (at(step), Some(fitted.throughput(at(step)))))
                 .collect();
             let name =
-                if names.len() > 1 { format!("{}, law", line.name) } else { "law".to_owned() };
-            // The same color, with dashes.
-            Some(PlotSeries { name, color: line.color + 8, points })
+                if names.len() > 1 { format!("{}, USL fit", line.name) } else { "USL fit".to_owned() };
+            Some(PlotSeries { name, color: line.color + DASHED, points })
         };
         let fitted_lines: Vec<PlotSeries> = lines.iter().filter_map(fitted).collect();
         lines.extend(fitted_lines);
@@ -73,10 +74,10 @@ fn plot(members: &[VariantResult], names: &[String], parameter: &str, curve: Cur
         // 1/sqrt(n) is a straight line on log-log axes.
         let known = sorted.iter().filter_map(|member| member.amount).filter(|vnodes| *vnodes > 0.0);
         let points = known.map(|vnodes| (vnodes, Some(1.0 / vnodes.sqrt()))).collect();
-        lines.push(PlotSeries { name: "theory".to_owned(), color: 8, points });
+        lines.push(PlotSeries { name: "theory".to_owned(), color: DASHED, points });
     }
     // Throughput keeps a linear axis, so that sublinear scaling is visible as a bend.
-    let log = x_range.is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= 8.0))
+    let log = x_range.is_some_and(|(low, high)| low > 0.0 && (varies_vnodes || high / low >= X_LOG_SCALE_RATIO))
         && metric_name != "throughput";
     let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
     let max = known().fold(0.0, f64::max);
@@ -88,7 +89,7 @@ fn plot(members: &[VariantResult], names: &[String], parameter: &str, curve: Cur
             unit: if parameter == "rate" { "/s" } else { "" },
             log,
         },
-        y_axis: AxisSpec { title, unit, log: varies_vnodes || max > min * 30.0 },
+        y_axis: AxisSpec { title, unit, log: varies_vnodes || max > min * Y_LOG_SCALE_RATIO },
         lines,
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
@@ -108,9 +109,10 @@ fn vnode_summary(members: &[VariantResult], name: &str) -> Option<String> {
     let known = || members.iter().filter(|it| it.amount.is_some());
     let (low, high) = (known().min_by(by_amount)?, known().max_by(by_amount)?);
     let formatted =
-        |member: &VariantResult| Some(member.metric(VARIATION_CURVE.0, name)?.formatted.clone());
+        |member: &VariantResult| Some(member.metric(VARIATION_CURVE.metric, name)?.formatted.clone());
     Some(format!(
-        "From {} to {} virtual nodes the coefficient of variation goes from {} to {}. In theory four times as many halve it.",
+        "From {} to {} virtual nodes, the coefficient of variation goes from {} to {}. In \
+         theory, quadrupling the virtual nodes halves it.",
         low.value,
         high.value,
         formatted(low)?,
@@ -130,7 +132,7 @@ fn scaling_summary(members: &[VariantResult], name: &str, parameter: &str) -> Op
 }
 
 #[component]
-pub fn Curves(player: Player) -> impl IntoView {
+pub fn ParameterSweepResults(player: Player) -> impl IntoView {
     let sweep = VariantRuns::default();
     let parameter = player.watch_text(|session| {
         session.scenario().vary.as_ref().map_or_else(String::new, |vary| vary.parameter.clone())
@@ -158,7 +160,7 @@ pub fn Curves(player: Player) -> impl IntoView {
             sweep.members.with(|members| {
                 let curve = curves.get()[at];
                 names.with(|names| Plot {
-                    bands: expectation_bands(player, names, curve.0, curve.3),
+                    bands: expectation_bands(player, names, curve.metric, curve.scale),
                     ..plot(members, names, &parameter, curve)
                 })
             })
@@ -196,7 +198,7 @@ pub fn Curves(player: Player) -> impl IntoView {
             .flat_map(|curve| names.iter().map(move |name| (curve, name.clone())));
         let has_data = |(curve, name): &(CurveSpec, String)| {
             let has_nonzero = |member: &VariantResult| {
-                member.metric(curve.0, name).is_some_and(|metric| metric.value != 0.0)
+                member.metric(curve.metric, name).is_some_and(|metric| metric.value != 0.0)
             };
             sweep.members.with(|members| members.iter().any(has_nonzero))
         };
@@ -207,7 +209,7 @@ pub fn Curves(player: Player) -> impl IntoView {
         let (members, columns) = (sweep.members.get(), columns.get());
         let value = |column: usize, at: usize| {
             let found =
-                columns.get(column).and_then(|(curve, name)| members[at].metric(curve.0, name));
+                columns.get(column).and_then(|(curve, name)| members[at].metric(curve.metric, name));
             found.map_or(0.0, |metric| metric.value)
         };
         sort.sorted_indices(members.len(), &value)
@@ -220,7 +222,7 @@ pub fn Curves(player: Player) -> impl IntoView {
         let cells = move || {
             let formatted = |(curve, name): (CurveSpec, String)| {
                 member
-                    .metric(curve.0, &name)
+                    .metric(curve.metric, &name)
                     .map_or_else(|| "–".to_owned(), |metric| metric.formatted.clone())
             };
             columns
@@ -236,18 +238,18 @@ pub fn Curves(player: Player) -> impl IntoView {
         let has_multiple = names.with(Vec::len) > 1;
         let head = |(at, (curve, name)): (usize, (CurveSpec, String))| {
             let head =
-                if has_multiple { format!("{} {name}", curve.1) } else { curve.1.to_owned() };
+                if has_multiple { format!("{} {name}", curve.title) } else { curve.title.to_owned() };
             sort.header(at, &head, head.clone().into_any())
         };
         columns.get().into_iter().enumerate().map(head).collect_view()
     };
     view! {
-        <section class="curves" data-role="curves" aria-label="Curves">
+        <section class="curves" data-role="curves" aria-label="Parameter sweep">
             <p class="answer" data-role="curves-told">{move || summary.get()}</p>
             <WorkerBoundary worker=sweep.worker />
             <Show when=move || sweep.is_pending()>
                 <div class="button-row" role="status">
-                    <progress aria-label="Values run" max=move || sweep.total.get().to_string()
+                    <progress aria-label="Parameter sweep progress" max=move || sweep.total.get().to_string()
                         prop:value=move || sweep.members.with(Vec::len).to_string()></progress>
                     <button type="button" class="button small" on:click=move |_| sweep.worker.stop()>"Cancel"</button>
                 </div>
@@ -259,8 +261,8 @@ pub fn Curves(player: Player) -> impl IntoView {
                 }).into_iter().collect_view()}</div>
             </Show>
             <Show when=move || !sweep.members.with(Vec::is_empty)>
-                <Tables title="Each value">
-                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Each value">
+                <Tables title="Results by parameter value">
+                    <div class="compare-scroll" tabindex="0" role="region" aria-label="Results by parameter value">
                         <table class="metrics side-by-side">
                             <thead><tr><th scope="col">{move || parameter.get()}</th>{headers}</tr></thead>
                             <tbody><For each=move || rows.get() key=|(index, _)| *index children=move |(_, member)| row(member) /></tbody>

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::MessageClass;
+use shardlab_ui::player::session::MessageClass;
 use shardlab_ui::views::glyph::glyph_path;
 
 #[component]
@@ -28,7 +28,7 @@ pub fn Legend(player: Player) -> impl IntoView {
         }
     };
     view! {
-        <ul class="legend" hidden=move || forms.with(Vec::is_empty) aria-label="Forms of messages">
+        <ul class="legend" hidden=move || forms.with(Vec::is_empty) aria-label="Message types">
             {move || forms.get().into_iter().map(|(form, label)| {
                 view! {
                     <li>

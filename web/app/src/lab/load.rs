@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{ClusterLoadView, LoadCell, Session};
+use shardlab_ui::player::session::{ClusterLoadView, LoadCell, Session};
 use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 
 struct LoadMetric {
@@ -16,31 +16,31 @@ struct LoadMetric {
 const LOAD_METRICS: [LoadMetric; 5] = [
     LoadMetric {
         label: "Messages",
-        title: "Messages that came to each node",
+        title: "Messages received per node",
         scale: HeatScale { unit: "messages/s", per_second: true, log: false },
         value: |cell| u64::from(cell.messages),
     },
     LoadMetric {
         label: "Bytes",
-        title: "Bytes that came to each node",
+        title: "Bytes received per node",
         scale: HeatScale { unit: "bytes/s", per_second: true, log: false },
         value: |cell| cell.bytes,
     },
     LoadMetric {
-        label: "Answers",
-        title: "Requests that each node answered",
+        label: "Responses",
+        title: "Requests completed per node",
         scale: HeatScale { unit: "requests/s", per_second: true, log: false },
         value: |cell| u64::from(cell.completed),
     },
     LoadMetric {
         label: "Latency",
-        title: "Mean latency of the requests that each node answered",
+        title: "Mean request latency per node",
         scale: HeatScale { unit: "us", per_second: false, log: false },
         value: |cell| cell.total_latency.0.checked_div(u64::from(cell.completed)).unwrap_or(0),
     },
     LoadMetric {
         label: "Queue",
-        title: "Longest queue at each node",
+        title: "Peak queue length per node",
         scale: HeatScale { unit: "messages", per_second: false, log: true },
         value: |cell| u64::from(cell.peak_queue_len),
     },
@@ -82,20 +82,20 @@ fn build_heat_map(session: &Session, selected: usize) -> (HeatMapData, (Vec<usiz
 
 /// The heat map and its metric selector. Hidden if there is no data.
 #[component]
-pub fn Load(
+pub fn LoadHeatMap(
     player: Player,
     /// Incremented whenever more of the trace has been aggregated.
-    read: RwSignal<u64>,
+    revision: RwSignal<u64>,
 ) -> impl IntoView {
     let selected = RwSignal::new(0_usize);
     let model = Memo::new(move |_| {
-        read.track();
+        revision.track();
         let selected = selected.get();
         player.read(|session| build_heat_map(session, selected))
     });
-    let available = Memo::new(move |_| model.with(|model| model.1.0.clone()));
-    let shown = Memo::new(move |_| model.with(|model| model.1.1));
-    let map = Memo::new(move |_| model.with(|model| model.0.clone()));
+    let available = Memo::new(move |_| model.with(|(_, (available, _))| available.clone()));
+    let shown = Memo::new(move |_| model.with(|(_, (_, index))| *index));
+    let map = Memo::new(move |_| model.with(|(heat_map, _)| heat_map.clone()));
     let button = move |index: usize| {
         view! {
             <button type="button" data-load=LOAD_METRICS[index].label aria-pressed=move || (shown.get() == index).to_string() on:click=move |_| selected.set(index)>{LOAD_METRICS[index].label}</button>
@@ -104,7 +104,7 @@ pub fn Load(
     view! {
         <Show when=move || !available.with(Vec::is_empty)>
             <div data-role="load">
-                <div class="switch quantiles" role="group" aria-label="What the map of the nodes shows">
+                <div class="switch quantiles" role="group" aria-label="Heat map metric">
                     {move || available.get().into_iter().map(button).collect_view()}
                 </div>
                 <HeatMap player=player heat=map />
@@ -116,7 +116,7 @@ pub fn Load(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_ui::player::fact::Duration;
+    use shardlab_ui::player::session::Duration;
 
     #[test]
     fn selection_falls_back_to_available_metric() {

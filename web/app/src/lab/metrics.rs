@@ -14,7 +14,7 @@ use shardlab_layout::unit;
 use shardlab_layout::yardstick::{ComparisonSpec, READ_COMPARISON, REQUEST_COMPARISON};
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{MetricView, SeriesView, Session};
+use shardlab_ui::player::session::{MetricView, SeriesView, Session};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::views::sort::TableSort;
 use shardlab_ui::widgets::button::Button;
@@ -103,7 +103,7 @@ fn column(metric: &MetricView, names: &[String]) -> Option<usize> {
 
 /// A list of metrics, or a comparison table if there are several clusters.
 #[component]
-pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
+pub fn Metrics(player: Player, variance: SeedVariance) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let visible = use_visibility(node);
     let now = Memo::new(move |_| {
@@ -145,10 +145,10 @@ pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
             let (mut primary, rest) =
                 shown.with(|metrics| compare_metrics(metrics, names, profile.get(), &[]));
             // Other seeds only provide final values.
-            if at_now.get() && luck.is_seed_dependent.get() {
+            if at_now.get() && variance.is_seed_dependent.get() {
                 primary.iter_mut().flat_map(|it| &mut it.cells).for_each(|cell| cell.rank = None);
             }
-            (luck.retain_significant(primary, names), rest)
+            (variance.retain_significant(primary, names), rest)
         })
     });
     let sort = TableSort::default();
@@ -168,22 +168,23 @@ pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
     });
     let sampled = player.watch_text(|session| session.scenario().sampling_notice());
     view! {
-        <div node_ref=node><Tables title="Figures">
+        <div node_ref=node><Tables title="Metrics">
             {move || sampled.get().map(|text| view! { <p class="quiet">{text}</p> })}
             <Show when=move || has_multiple.get()>
                 <div class="button-row">
-                    <Button label="Whole run" class="small" role_name="metrics-whole"
+                    <Button label="Whole run" class="small" data_role="metrics-whole"
                         pressed=Memo::new(move |_| !at_now.get()) on_press=move |()| selected.set(Some(false)) />
-                    <Button label="By now" class="small" role_name="metrics-now"
+                    <Button label="So far" class="small" data_role="metrics-now"
                         pressed=at_now on_press=move |()| selected.set(Some(true)) />
                 </div>
                 <Show when=move || grid.with(|(primary, _)| !primary.is_empty())>
                     <Show when=move || !at_now.get()>
-                        <RunSeedsButton luck=luck role_name="metrics-luck" told="The best and the worst are marked where all seeds bear it out." />
+                        <RunSeedsButton variance=variance role_name="metrics-luck" explanation="Best and worst are marked only where all seeds agree." />
                     </Show>
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Clusters compared">
                         <table class="metrics ranking" data-role="metrics-ranking">
-                            <caption class="hidden-words">"A line for each cluster; in each column the best and the worst are marked where that is no luck."</caption>
+                            <caption class="hidden-words">"One row per cluster. Each column \
+                             marks the best and worst value if all seeds agree."</caption>
                             <thead>
                                 <tr>
                                     <th scope="col">"Cluster"</th>
@@ -197,11 +198,11 @@ pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
                         </table>
                     </div>
                 </Show>
-                <div class="compare-scroll" tabindex="0" role="region" aria-label="Other figures of each cluster">
+                <div class="compare-scroll" tabindex="0" role="region" aria-label="Other metrics by cluster">
                     <table class="metrics side-by-side" data-role="metrics-beside">
                         <thead>
                             <tr>
-                                <th scope="col">"Figure"</th>
+                                <th scope="col">"Metric"</th>
                                 {move || names.get().into_iter().map(|name| view! { <th scope="col">{name}</th> }).collect_view()}
                             </tr>
                         </thead>
@@ -210,13 +211,13 @@ pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
                 </div>
             </Show>
             <Show when=move || global_metrics.with(Vec::is_empty) && !has_multiple.get()>
-                <p class="quiet">"There is nothing to measure: no cluster runs."</p>
+                <p class="quiet">"No metrics: the scenario has no active cluster."</p>
             </Show>
             <Show when=move || !global_metrics.with(Vec::is_empty)>
                 <table class="metrics" data-role="metrics">
-                    <caption class="hidden-words">"What this run measured"</caption>
+                    <caption class="hidden-words">"Metrics of this run"</caption>
                     <thead>
-                        <tr><th scope="col">"Figure"</th><th scope="col">"By now"</th><th scope="col">"Whole run"</th></tr>
+                        <tr><th scope="col">"Metric"</th><th scope="col">"So far"</th><th scope="col">"Whole run"</th></tr>
                     </thead>
                     <tbody>
                         {move || {
@@ -231,7 +232,7 @@ pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
                                     let hook = metric.name.clone();
                                     view! {
                                         <tr data-metric=hook>
-                                            <th scope="row"><Term word=metric_label(&metric.name) means=metric.description /></th>
+                                            <th scope="row"><Term term=metric_label(&metric.name) definition=metric.description /></th>
                                             <td>{shown}</td>
                                             <td>{metric.formatted}</td>
                                         </tr>
@@ -243,14 +244,14 @@ pub fn Metrics(player: Player, luck: SeedVariance) -> impl IntoView {
                 </table>
             </Show>
         </Tables></div>
-        <Button label="Show zeros" class="small" role_name="metrics-zeros" pressed=show_zeros on_press=move |()| show_zeros.update(|it| *it = !*it) />
+        <Button label="Show zeros" class="small" data_role="metrics-zeros" pressed=show_zeros on_press=move |()| show_zeros.update(|it| *it = !*it) />
     }
 }
 
 /// The standard term for a metric, followed by its keyword if that differs.
 fn metric_label(key: &str) -> String {
     let term = match key {
-        "wrong" => Some("stale reads"),
+        "stale-reads" => Some("stale reads"),
         "lost" => Some("data loss"),
         _ => places::display_name(key),
     };
@@ -262,7 +263,7 @@ fn column_header(index: usize, metric: &ComparedMetric, sort: TableSort) -> impl
     sort.header(
         index,
         name,
-        view! { <Term word=metric.header means=metric.description /> }.into_any(),
+        view! { <Term term=metric.header definition=metric.description /> }.into_any(),
     )
 }
 
@@ -288,7 +289,7 @@ fn cluster_row(name: String, index: usize, primary: &[ComparedMetric]) -> impl I
 fn metric_row(metric: ComparedMetric) -> impl IntoView {
     view! {
         <tr data-metric=metric.name.clone()>
-            <th scope="row"><Term word=metric_label(&metric.name) means=metric.description /></th>
+            <th scope="row"><Term term=metric_label(&metric.name) definition=metric.description /></th>
             {metric.cells.into_iter().map(|cell| view! { <td>{cell.formatted}</td> }).collect_view()}
         </tr>
     }

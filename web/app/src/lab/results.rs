@@ -2,9 +2,9 @@
 
 use leptos::prelude::*;
 
-use super::before_after::Halves;
-use super::curves::Curves;
-use super::load::Load;
+use super::before_after::BeforeAfter;
+use super::curves::ParameterSweepResults;
+use super::load::LoadHeatMap;
 use super::metrics::{compare_metrics, comparison_profile, expectation_bands};
 use super::seed_variance::{RunSeedsButton, SeedRange, SeedVariance, seed_ranges};
 use super::stage::Stage;
@@ -16,7 +16,7 @@ use shardlab_layout::places::movement_plot;
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_layout::yardstick::SummaryInput;
-use shardlab_ui::player::fact::{
+use shardlab_ui::player::session::{
     Duration, FaultInterval, LatencyView, MetricView, Outcome, Session,
 };
 use shardlab_ui::player::{Player, encode_link};
@@ -27,6 +27,7 @@ use shardlab_worker::parameter_sweep::VariantResult;
 
 const EVENTS_PER_FRAME: u32 = 60_000;
 const QUANTILES: [&str; 3] = ["p50", "p99", "p99.9"];
+const P99_INDEX: usize = 1;
 /// The latency axis is logarithmic when max/min exceeds this ratio.
 const LOG_SCALE_RATIO: f64 = 30.0;
 
@@ -69,18 +70,24 @@ fn response_summaries(
     final_metrics: &[MetricView],
 ) -> Vec<RequestStats> {
     let stale_reads = |name: &str| {
-        let of = final_metrics.iter().find(|one| one.matches("wrong", name));
+        let of = final_metrics.iter().find(|one| one.matches("stale-reads", name));
         (of.map_or(0, |one| one.value) / 1_000_000) as u64
     };
     latencies.iter().map(|stats| response_summary(stats, stale_reads(&stats.name))).collect()
 }
 
-/// Latencies, summary and name of the run that is overlaid on the charts.
-type OverlayData = RwSignal<Option<(Vec<LatencyView>, String, String)>>;
+/// The results of another run, overlaid on the charts.
+struct OverlayRun {
+    latencies: Vec<LatencyView>,
+    summary: String,
+    name: String,
+}
 
-/// Runs a saved branch or another seed and publishes the result in `laid`.
+type OverlayData = RwSignal<Option<OverlayRun>>;
+
+/// Runs a saved branch or another seed and publishes the result in `overlay`.
 #[component]
-fn Overlay(player: Player, name: String, text: String, laid: OverlayData) -> impl IntoView {
+fn Overlay(player: Player, name: String, text: String, overlay: OverlayData) -> impl IntoView {
     let other = player.open_sibling(&text);
     let revision = use_aggregation(other);
     Effect::new(move || {
@@ -90,26 +97,27 @@ fn Overlay(player: Player, name: String, text: String, laid: OverlayData) -> imp
             answer::summarize_requests(&response_summaries(&latencies, &final_metrics));
         if let Some(halt) = other.halted.get() {
             summary += &format!(
-                " That is up to {}, where it waits before what takes long.",
+                " These results end at {}, where the run halted before a long-running statement.",
                 unit::timestamp(halt.0)
             );
         }
-        laid.set(Some((latencies, summary, name.clone())));
+        overlay.set(Some(OverlayRun { latencies, summary, name: name.clone() }));
     });
     on_cleanup(move || {
-        laid.try_set(None);
+        overlay.try_set(None);
     });
     other.request_frames();
 }
 
 /// Offers the saved branches and the next two seeds as overlays.
 #[component]
-fn OverlayPicker(player: Player, laid: OverlayData) -> impl IntoView {
+fn OverlayPicker(player: Player, overlay: OverlayData) -> impl IntoView {
     let branches = player.watch_run(Session::branches);
     let seeds = player.watch_text(|session| {
         let seeds = [1, 2].map(|more| session.scenario().seed.wrapping_add(more));
         seeds.map(|seed| (format!("seed {seed}"), session.text_with_seed(seed)))
     });
+    // The name and scenario source of the selected overlay.
     let selected = RwSignal::new(None::<(String, String)>);
     Effect::new(move || {
         // An edit invalidates a selected seed overlay.
@@ -120,7 +128,7 @@ fn OverlayPicker(player: Player, laid: OverlayData) -> impl IntoView {
         }
     });
     let button = move |(name, text): (String, String), is_fork: bool| {
-        let label = format!("Lay over: {name}");
+        let label = format!("Overlay {name}");
         let option = (if is_fork { FORK_LABEL.to_owned() } else { name }, text);
         let pressed = {
             let option = option.clone();
@@ -128,19 +136,19 @@ fn OverlayPicker(player: Player, laid: OverlayData) -> impl IntoView {
         };
         let press = move |()| selected.set((!pressed.get_untracked()).then(|| option.clone()));
         let role = if is_fork { "lay-over" } else { "lay-seed" };
-        view! { <Button label=label class="small" role_name=role pressed=pressed on_press=press /> }
+        view! { <Button label=label class="small" data_role=role pressed=pressed on_press=press /> }
     };
     view! {
         <div class="button-row">
             <For each=move || branches.get().into_iter().enumerate() key=Clone::clone children=move |(_, branch)| button(branch, true) />
             <For each=move || seeds.get() key=Clone::clone children=move |seed| button(seed, false) />
         </div>
-        {move || selected.get().map(|(name, text)| view! { <Overlay player=player name=name text=text laid=laid /> })}
+        {move || selected.get().map(|(name, text)| view! { <Overlay player=player name=name text=text overlay=overlay /> })}
     }
 }
 
 #[component]
-pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
+pub fn Results(player: Player, variance: SeedVariance) -> impl IntoView {
     let revision = use_aggregation(player);
     let overlay: OverlayData = RwSignal::new(None);
     let current = Memo::new(move |_| {
@@ -150,9 +158,9 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
     let latencies = Memo::new(move |_| {
         let mut latencies = current.get();
         overlay.with(|overlay| {
-            let Some((others, _, other)) = overlay else { return };
+            let Some(OverlayRun { latencies: others, name: other, .. }) = overlay else { return };
             if let [only] = &mut latencies[..] {
-                only.name = "here".to_owned();
+                only.name = "this run".to_owned();
             }
             let alone = others.len() == 1;
             latencies.extend(others.iter().map(|it| {
@@ -217,7 +225,7 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
             return current;
         }
         if has_expected && !has_overlay {
-            let claim = caught.get().map(|(claim, _)| format!("Caught: {claim}. "));
+            let claim = caught.get().map(|(claim, _)| format!("Expected violation found: {claim}. "));
             return claim.unwrap_or_default() + &expected;
         }
         // An expected violation is the point of its scenario.
@@ -243,21 +251,21 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
         }
         let summary = answer::summarize_requests(&responses);
         overlay.with(|overlay| match overlay {
-            Some((_, other, name)) if !other.is_empty() => match name == FORK_LABEL {
+            Some(OverlayRun { summary: other, name, .. }) if !other.is_empty() => match name == FORK_LABEL {
                 true => format!("{summary} In the fork: {other}"),
                 false => format!("{summary} With {name}: {other}"),
             },
             _ => summary,
         })
     });
-    let quantile = RwSignal::new(1_usize);
+    let quantile = RwSignal::new(P99_INDEX);
     let has_multiple = Memo::new(move |_| latencies.with(Vec::len) > 1);
     let expected = move |word: &str, scale: f64| {
         names.with(|names| expectation_bands(player, names, word, scale))
     };
     let latency = Memo::new(move |_| {
         let bands = expected(
-            &QUANTILES[if has_multiple.get() { quantile.get() } else { 1 }].replace('.', ""),
+            &QUANTILES[if has_multiple.get() { quantile.get() } else { P99_INDEX }].replace('.', ""),
             1e6,
         );
         latencies
@@ -266,13 +274,13 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
     let rate = Memo::new(move |_| {
         let bands = expected("throughput", 1.0);
         let plot = latencies.with(|latencies| {
-            rate_plot(latencies, fault_intervals.get(), |it| &it.completed, "Answers a second")
+            rate_plot(latencies, fault_intervals.get(), |it| &it.completed, "Responses per second")
         });
         Plot { bands, ..plot }
     });
     let failures = Memo::new(move |_| {
         latencies.with(|latencies| {
-            rate_plot(latencies, fault_intervals.get(), |it| &it.failed, "Failures a second")
+            rate_plot(latencies, fault_intervals.get(), |it| &it.failed, "Failures per second")
         })
     });
     let failed = Memo::new(move |_| {
@@ -295,7 +303,7 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
     let so_far = player.watch_run(|session| {
         let [known, end] =
             [session.frontier_time().0, session.end().0].map(|at| unit::time(at as f64));
-        (!session.is_complete()).then(|| format!("So far, from the first {known} of {end}."))
+        (!session.is_complete()).then(|| format!("Partial results from the first {known} of {end}."))
     });
     // The last caption explains an expected violation.
     let conclusion = Memo::new(move |_| {
@@ -304,7 +312,7 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
     });
     let has_machines = player
         .watch_text(|session| session.scenario().stores().any(|spec| spec.kind.lab().has_machines));
-    // Sheets do not fit next to the summary.
+    // Sheets (a lab's HTML tables on the stage) do not fit next to the summary.
     let has_no_sheets = player.watch_text(move |session| {
         player.labs.used_by(session).all(|lab_ui| lab_ui.sheet.is_none())
     });
@@ -336,7 +344,7 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
     view! {
         <div class="results" data-role="results" tabindex="-1">
             <div class="results-head">
-                <Show when=move || !varies.get() fallback=move || view! { <Curves player=player /> }>
+                <Show when=move || !varies.get() fallback=move || view! { <ParameterSweepResults player=player /> }>
                     <p class="answer" data-role="answer">
                         {move || answer.get()}
                         {move || conclusion.get().map(|text| view! { <small class="quiet">{text}</small> })}
@@ -344,36 +352,38 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
                     </p>
                 </Show>
                 <Show when=move || few.get()>
-                    <div class="results-stage"><Stage player=player small=true label="The clusters, small" /></div>
+                    <div class="results-stage"><Stage player=player small=true label="Cluster thumbnail" /></div>
                 </Show>
             </div>
             {move || sampled.get().map(|text| view! { <p class="quiet" data-role="sampled">{text}</p> })}
             <Show when=move || !asked.get() && has_machines.get() && !varies.get()>
-                <p class="quiet" data-role="results-empty">"Nobody has asked anything so far. A line such as traffic puts clients to work."</p>
+                <p class="quiet" data-role="results-empty">"No client requests yet. Add a “traffic” statement to generate load."</p>
             </Show>
-            <Show when=move || charted.get() || overlay.with(Option::is_some)><OverlayPicker player=player laid=overlay /></Show>
+            <Show when=move || charted.get() || overlay.with(Option::is_some)><OverlayPicker player=player overlay=overlay /></Show>
             <Show when=move || !compared.get()><Verdicts player=player /></Show>
-            <Show when=move || charted.get() && !bars_first.get()><Latencies player=player latency=latency spread=latency_cdf quantile=quantile several=has_multiple /></Show>
+            <Show when=move || charted.get() && !bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple /></Show>
             <Show when=move || compared.get()>
-                <RunSeedsButton luck=luck role_name="luck" told="The lines at the bars reach from the least to the most over all seeds, with the median between; the best is marked where they do not meet." />
-                <Tables title="Side by side, with the mean dashed">
-                    <div class="bars" data-role="bars">{move || luck.seeds.members.with(|members| {
-                        let metrics = names.with(|names| luck.retain_significant(primary.get(), names));
+                <RunSeedsButton variance=variance role_name="luck" explanation="Whiskers span the minimum to \
+                 the maximum across seeds; the middle number is the median. The best is marked \
+                 only if its range overlaps no other." />
+                <Tables title="Cluster comparison (dashed line: mean)">
+                    <div class="bars" data-role="bars">{move || variance.seeds.members.with(|members| {
+                        let metrics = names.with(|names| variance.retain_significant(primary.get(), names));
                         let told = metrics.iter().filter(|compared| compared.cells.iter().any(|cell| cell.value != 0));
                         told.map(|compared| names.with(|names| bars(compared, names, members))).collect_view()
                     })}</div>
                 </Tables>
             </Show>
-            <Show when=move || charted.get() && bars_first.get()><Latencies player=player latency=latency spread=latency_cdf quantile=quantile several=has_multiple /></Show>
+            <Show when=move || charted.get() && bars_first.get()><Latencies player=player latency=latency cdf=latency_cdf quantile=quantile has_multiple_series=has_multiple /></Show>
             <div class="charts">
                 <Show when=move || moved.with(Option::is_some)>
                     <Chart player=player plot=Memo::new(move |_| moved.get().unwrap_or_default()) />
                 </Show>
                 <For each=move || lab_indices.get() key=|index| *index children=move |index| untrack(|| (player.labs.views[index].charts)(player)) />
-                <Show when=move || charted.get()><Chart player=player plot=rate timed=true /></Show>
-                <Show when=move || failed.get()><Chart player=player plot=failures timed=true /></Show>
-                <Load player=player read=revision />
-                <Show when=move || charted.get()><Halves player=player read=revision /></Show>
+                <Show when=move || charted.get()><Chart player=player plot=rate time_axis=true /></Show>
+                <Show when=move || failed.get()><Chart player=player plot=failures time_axis=true /></Show>
+                <LoadHeatMap player=player revision=revision />
+                <Show when=move || charted.get()><BeforeAfter player=player revision=revision /></Show>
             </div>
         </div>
     }
@@ -384,21 +394,21 @@ pub fn Results(player: Player, luck: SeedVariance) -> impl IntoView {
 fn Latencies(
     player: Player,
     latency: Memo<Plot>,
-    spread: Memo<Plot>,
+    cdf: Memo<Plot>,
     quantile: RwSignal<usize>,
-    several: Memo<bool>,
+    has_multiple_series: Memo<bool>,
 ) -> impl IntoView {
     view! {
-        <Show when=move || several.get()>
-            <div class="switch quantiles" role="group" aria-label="Quantile of the latency">
+        <Show when=move || has_multiple_series.get()>
+            <div class="switch quantiles" role="group" aria-label="Latency quantile">
                 {QUANTILES.iter().enumerate().map(|(index, word)| view! {
                     <button type="button" data-quantile=*word aria-pressed=move || (quantile.get() == index).to_string() on:click=move |_| quantile.set(index)>{*word}</button>
                 }).collect_view()}
             </div>
         </Show>
         <div class="charts">
-            <Chart player=player plot=latency timed=true />
-            <Chart player=player plot=spread />
+            <Chart player=player plot=latency time_axis=true />
+            <Chart player=player plot=cdf />
         </div>
     }
 }
@@ -461,8 +471,8 @@ fn latency_plot(
         }
     };
     let known = || lines.iter().flat_map(|line| &line.points).filter_map(|point| point.1);
-    let ends = known().fold((f64::MAX, 0.0_f64), |ends, it| (ends.0.min(it), ends.1.max(it)));
-    let y_axis = AxisSpec { title: "latency", unit: "us", log: ends.1 > ends.0 * LOG_SCALE_RATIO };
+    let (min, max) = known().fold((f64::MAX, 0.0_f64), |(min, max), y| (min.min(y), max.max(y)));
+    let y_axis = AxisSpec { title: "latency", unit: "us", log: max > min * LOG_SCALE_RATIO };
     Plot { title, x_axis: TIME_AXIS, y_axis, lines, shaded_ranges: fault_intervals, bands }
 }
 
@@ -501,9 +511,9 @@ fn latency_cdf(latencies: &[LatencyView]) -> Plot {
         PlotSeries { name: stats.name.clone(), color, points: points.collect() }
     };
     Plot {
-        title: "Share of requests answered within a time".to_owned(),
+        title: "Latency CDF".to_owned(),
         x_axis: AxisSpec { title: "latency", unit: "us", log: true },
-        y_axis: AxisSpec { title: "answered", unit: "%", log: false },
+        y_axis: AxisSpec { title: "completed", unit: "%", log: false },
         lines: latencies.iter().enumerate().map(line).collect(),
         shaded_ranges: Vec::new(),
         bands: Vec::new(),
@@ -517,7 +527,7 @@ fn bars(
     seeds: &[VariantResult],
 ) -> impl IntoView + use<> {
     let ranges = seed_ranges(compared, names, seeds);
-    let max_over_seeds = ranges.iter().flatten().map(|ends| ends[2].0).fold(0.0, f64::max);
+    let max_over_seeds = ranges.iter().flatten().map(|[_, _, (max, _)]| *max).fold(0.0, f64::max);
     let max = compared
         .cells
         .iter()
@@ -535,28 +545,28 @@ fn bars(
             let (left, width) = (percent(low.0), percent(high.0 - low.0));
             view! { <span class="bar-span" style:left=left style:width=width></span> }
         });
-        let ends = span.as_ref().map(|ends| {
+        let range_links = span.as_ref().map(|range| {
             let end = |(index, (_, seed)): (usize, &(f64, &VariantResult))| {
                 let shown = seed.metric(&compared.name, name).map(|metric| metric.formatted.clone());
-                let title = format!("The {}: open seed {}", ["least", "median", "most"][index], seed.value);
+                let title = format!("{}: open seed {}", ["Minimum", "Median", "Maximum"][index], seed.value);
                 view! { <a href=format!("#{}", encode_link(&seed.scenario)) title=title>{shown}</a>{(index < 2).then_some(" – ")} }
             };
-            let ends = ends.iter().enumerate().map(end).collect_view();
-            view! { <td class="bar-ends">{ends}</td> }
+            let range_links = range.iter().enumerate().map(end).collect_view();
+            view! { <td class="bar-ends">{range_links}</td> }
         });
         view! {
             <tr class=class data-cluster=name.clone() data-value=cell.number().to_string()>
                 <th scope="row">{name.clone()}</th>
                 <td class="bar-room"><span class="bar-fill" style:width=percent(cell.number())></span><span class="bar-mean" style:left=percent(mean)></span>{whisker}</td>
                 <td><span class="rank" aria-hidden="true">{sign}</span>{cell.formatted.clone()}<span class="hidden-words">{label}</span></td>
-                {ends}
+                {range_links}
             </tr>
         }
     };
     let rows = names.iter().zip(&compared.cells).zip(&ranges).map(bar).collect_view();
     view! {
         <table class="bar-table" data-metric=compared.name.clone()>
-            <caption><Term word=compared.title() means=compared.description /></caption>
+            <caption><Term term=compared.title() definition=compared.description /></caption>
             <tbody>{rows}</tbody>
         </table>
     }

@@ -81,23 +81,23 @@ pub fn seed_ranges<'m>(
 /// Hidden if the results do not depend on the seed.
 #[component]
 pub fn RunSeedsButton(
-    luck: SeedVariance,
+    variance: SeedVariance,
     /// The `data-role` attribute, for tests.
     role_name: &'static str,
     /// Explanation shown once there are results.
-    told: &'static str,
+    explanation: &'static str,
 ) -> impl IntoView {
-    let seeds = luck.seeds;
-    let start = move |()| seeds.start(luck.player, Variants::Seeds(SEED_COUNT));
+    let seeds = variance.seeds;
+    let start = move |()| seeds.start(variance.player, Variants::Seeds(SEED_COUNT));
     let label = Memo::new(move |_| match seeds.total.get() {
-        0 => format!("Best, or lucky? Run {SEED_COUNT} seeds"),
+        0 => format!("Check variance with {SEED_COUNT} seeds"),
         total => format!("{} of {total} seeds", seeds.members.with(Vec::len)),
     });
     view! {
-        <Show when=move || luck.is_seed_dependent.get()>
+        <Show when=move || variance.is_seed_dependent.get()>
             <div class="button-row luck">
-                <Button label=label class="small" role_name=role_name disabled=Memo::new(move |_| seeds.is_pending()) on_press=start />
-                <Show when=move || !seeds.members.with(Vec::is_empty)><span class="quiet">{told}</span></Show>
+                <Button label=label class="small" data_role=role_name disabled=Memo::new(move |_| seeds.is_pending()) on_press=start />
+                <Show when=move || !seeds.members.with(Vec::is_empty)><span class="quiet">{explanation}</span></Show>
             </div>
             <WorkerBoundary worker=seeds.worker />
         </Show>

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{ColumnGroupView, ColumnLayoutView, QueryCostView, Session};
+use shardlab_ui::player::session::{ColumnGroupView, ColumnLayoutView, QueryCostView, Session};
 use shardlab_ui::views::chart::Tables;
 
 #[component]
@@ -49,13 +49,13 @@ fn table(layout: ColumnLayoutView, small: bool) -> impl IntoView {
     let group = move |group: &ColumnGroupView| {
         let names = [std::slice::from_ref(&key), &group.columns].concat().join(" ");
         let rows = match (group.rows_in_page, group.pages_in_row) {
-            (0, pages) => format!("a row takes {pages} pages"),
-            (rows, _) => format!("{rows} rows a page"),
+            (0, pages) => format!("{pages} pages per row"),
+            (rows, _) => format!("{rows} rows per page"),
         };
         let pages = unit::with_commas(group.pages);
         view! { <li><code>{names}</code><span>{format!("{rows}, {pages} pages")}</span></li> }
     };
-    let summary = format!("{} before, {} after", bytes(layout.read.0), bytes(layout.read.1));
+    let summary = format!("{} before partitioning, {} after", bytes(layout.read.0), bytes(layout.read.1));
     view! {
         <section class="sheet" data-sheet="columns">
             <h3>{layout.name}</h3>

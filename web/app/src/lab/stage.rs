@@ -81,7 +81,7 @@ pub fn Stage(
             {over}
             <Sheets player=player small=small />
             <Show when=move || !small><EmptyStage player=player /></Show>
-            <Preparing player=player />
+            <SimulationProgress player=player />
             <Show when=move || size.get().0 == 0.0>
                 <p class="hidden-words">"The stage is being laid out."</p>
             </Show>
@@ -91,7 +91,7 @@ pub fn Stage(
 
 /// Progress of the key placement or simulation needed to reach the seek target.
 #[component]
-pub fn Preparing(player: Player) -> impl IntoView {
+pub fn SimulationProgress(player: Player) -> impl IntoView {
     let progress = Memo::new(move |_| player.progress.get());
     let is_waiting =
         Memo::new(move |_| progress.with(Option::is_some) && player.halted.get().is_none());
@@ -101,17 +101,17 @@ pub fn Preparing(player: Player) -> impl IntoView {
     view! {
         <Show when=move || is_waiting.get()>
             <div class="preparing" role="status" data-role="preparing">
-                <p>"Working out the run …"</p>
-                <progress aria-label="Worked out" max="100" value=percent></progress>
+                <p>"Simulating …"</p>
+                <progress aria-label="Simulation progress" max="100" value=percent></progress>
                 <button type="button" class="button small" title="Cancel (Esc)" data-role="preparing-cancel" on:click=move |_| player.cancel()>"Cancel"</button>
             </div>
         </Show>
     }
 }
 
-/// The lab's explanation and controls while the run is halted.
+/// The lab's explanation and controls while the run is halted before a long-running statement.
 #[component]
-pub fn Halted(player: Player) -> impl IntoView {
+pub fn HaltNotice(player: Player) -> impl IntoView {
     let lab_index = Memo::new(move |_| {
         player.halted.get()?;
         let handles_halt = |lab_ui: &&LabUi| {

@@ -10,7 +10,7 @@ use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::{MarkGroup, TimeScale, group_marks, labels_fit, ticks};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{Labs, TimelineLane};
-use shardlab_ui::player::fact::{
+use shardlab_ui::player::session::{
     MarkerView, OperationBar, Outcome, SeriesView, Session, TimelineLanes,
 };
 use shardlab_ui::player::{Player, SelectedItem};
@@ -20,6 +20,8 @@ use shardlab_ui::widgets::scrubber::{ScrubAction, Scrubber};
 const BARS_HEIGHT: f64 = 26.0;
 const SERIES_HEIGHT: f64 = 40.0;
 const MAX_TOOLTIP_LINES: usize = 8;
+const LABEL_PADDING: f64 = 16.0;
+const LABEL_CHAR_WIDTH: f64 = 6.4;
 
 /// Lab-specific lanes, each with its cluster index.
 fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usize, TimelineLane)> {
@@ -32,26 +34,26 @@ fn lanes_of(labs: &'static Labs, session: &Session) -> impl Iterator<Item = (usi
 pub fn Timeline(
     player: Player,
     /// The name of the metric to draw.
-    picked: RwSignal<String>,
+    selected_series: RwSignal<String>,
 ) -> impl IntoView {
     let node = NodeRef::<html::Div>::new();
     let size = use_element_size(node);
     let lanes = player.lanes;
-    let end = player.watch_run(|session| (session.end().0, session.frontier_time().0));
-    let computed_until = Memo::new(move |_| end.get().1);
+    let end = player.watch_run(|session| session.end().0);
+    let computed_until = player.watch_run(|session| session.frontier_time().0);
     let names = player.watch_text(move |session| series_names(player.labs, session));
     let series = Memo::new(move |_| {
         player.run_revision.track();
-        player.read(|session| session.series(&picked.get()).unwrap_or_default())
+        player.read(|session| session.series(&selected_series.get()).unwrap_or_default())
     });
     let zoom_range = RwSignal::new(None::<(u64, u64)>);
     let scale = Memo::new(move |_| {
-        let (start, last) = zoom_range.get().unwrap_or((0, end.get().0));
+        let (start, last) = zoom_range.get().unwrap_or((0, end.get()));
         TimeScale::new(start, last, size.get().0)
     });
     let share = Memo::new(move |_| scale.get().x(player.render_time()) / scale.get().width);
     let time_label = Memo::new(move |_| unit::clock(player.render_time()));
-    let values = Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get().0 as f64 / 1e3));
+    let values = Memo::new(move |_| (player.render_time() as f64 / 1e3, end.get() as f64 / 1e3));
     let scrub = move |action: ScrubAction| {
         let scale = scale.get_untracked();
         let now = player.clock.get_untracked() as f64;
@@ -61,7 +63,7 @@ pub fn Timeline(
                 player.seek((now + share * (scale.end - scale.start)).max(0.0) as u64);
             }
             ScrubAction::Start => player.seek(0),
-            ScrubAction::End => player.seek(end.get_untracked().0),
+            ScrubAction::End => player.seek(end.get_untracked()),
             ScrubAction::Release => {}
         }
     };
@@ -75,7 +77,7 @@ pub fn Timeline(
         let x = node.get_untracked().map_or(0.0, |element| {
             f64::from(event.client_x()) - element.get_bounding_client_rect().left()
         });
-        let run_end = end.get_untracked().0;
+        let run_end = end.get_untracked();
         let (start, last) = now.zoom(x, f64::exp(-delta / 400.0), run_end);
         zoom_range.set(if start == 0 && last >= run_end { None } else { Some((start, last)) });
     };
@@ -100,17 +102,17 @@ pub fn Timeline(
             <ul class="lane-names" aria-hidden="true">
                 <li class="lane-axis"></li>
                 <li>"Faults"</li>
-                <li>"Notes"</li>
+                <li>"Events"</li>
                 {move || titles.get().into_iter().map(|name| view! { <li class="lane-terms">{name}</li> }).collect_view()}
-                <li class="lane-operations" title=move || format!("{} ended badly", unit::count(f64::from(bad_count())))>"Operations"</li>
+                <li class="lane-operations" title=move || format!("{} failed", unit::count(f64::from(bad_count())))>"Operations"</li>
                 <li class="lane-course">" "</li>
                 <li>"Verdicts"</li>
             </ul>
             <label class="course-pick" hidden=move || names.with(Vec::is_empty)>
-                <span class="hidden-words">"Number to draw over time"</span>
+                <span class="hidden-words">"Metric to plot"</span>
                 <select
                     data-role="course"
-                    on:change=move |event| picked.set(event_target_value(&event))
+                    on:change=move |event| selected_series.set(event_target_value(&event))
                     on:keydown=|event| event.stop_propagation()
                 >
                     {move || {
@@ -118,7 +120,7 @@ pub fn Timeline(
                             .get()
                             .into_iter()
                             .map(|name| {
-                                let selected = name == picked.get();
+                                let selected = name == selected_series.get();
                                 view! { <option value=name.clone() prop:selected=selected>{name.clone()}</option> }
                             })
                             .collect_view()
@@ -126,7 +128,7 @@ pub fn Timeline(
                 </select>
             </label>
             <div class="lanes" node_ref=node on:wheel=wheel>
-                <Scrubber share=share said=time_label values=values on_scrub=scrub>
+                <Scrubber fraction=share time_label=time_label times_ms=values on_scrub=scrub>
                     <Axis scale=scale />
                     <Marks player=player scale=scale class="fault" marks=Memo::new(move |_| lanes.with(|lanes| lanes.faults.clone())) />
                     <Marks player=player scale=scale class="note" marks=Memo::new(move |_| lanes.with(notes)) />
@@ -135,20 +137,20 @@ pub fn Timeline(
                             untrack(|| (lane.view)(player, cluster, scale, computed_until))
                         })}
                     </For>
-                    <Operations scale=scale stretch=Memo::new(move |_| lanes.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lanes.with(|lanes| lanes.operations.clone())) />
+                    <Operations scale=scale bucket_micros=Memo::new(move |_| lanes.with(|lanes| lanes.bucket_width.0)) bars=Memo::new(move |_| lanes.with(|lanes| lanes.operations.clone())) />
                     <div class="lane lane-course"><SeriesChart series=series scale=scale height=SERIES_HEIGHT /></div>
                     <VerdictMarks player=player scale=scale lanes=lanes />
                     <div
                         class="unknown"
                         aria-hidden="true"
                         title="Not computed yet"
-                        style:left=move || format!("{}px", format_px(scale.get().x(end.get().1).clamp(0.0, scale.get().width)))
-                        style:display=move || if end.get().1 < end.get().0 { "block" } else { "none" }
+                        style:left=move || format!("{}px", format_px(scale.get().x(computed_until.get()).clamp(0.0, scale.get().width)))
+                        style:display=move || if computed_until.get() < end.get() { "block" } else { "none" }
                     ></div>
                 </Scrubber>
             </div>
             <Show when=move || zoom_range.get().is_some()>
-                <button type="button" class="button small timeline-whole" on:click=move |_| zoom_range.set(None)>"Show the whole run"</button>
+                <button type="button" class="Reset zoom" on:click=move |_| zoom_range.set(None)>"Show the whole run"</button>
             </Show>
             <p class="hidden-words">{move || { player.throttled_revision.track(); series.with(|series| describe_value(series, player.clock.get_untracked())) }}</p>
         </section>
@@ -213,7 +215,7 @@ fn Marks(
                 groups.iter().map(|group| group_label(group, marks)).collect();
             let xs: Vec<f64> = groups.iter().map(|group| group.x).collect();
             let widths: Vec<f64> =
-                labels.iter().map(|labels| 16.0 + labels.chars().count() as f64 * 6.4).collect();
+                labels.iter().map(|label| LABEL_PADDING + label.chars().count() as f64 * LABEL_CHAR_WIDTH).collect();
             let fits = labels_fit(&xs, &widths, scale.width);
             groups
                 .iter()
@@ -295,18 +297,18 @@ fn group_tooltip(group: &MarkGroup, marks: &[MarkerView]) -> String {
 #[component]
 fn Operations(
     scale: Memo<TimeScale>,
-    stretch: Memo<u64>,
+    bucket_micros: Memo<u64>,
     bars: Memo<Vec<OperationBar>>,
 ) -> impl IntoView {
     let paths = Memo::new(move |_| {
         let scale = scale.get();
         bars.with(|bars| {
             let max = bars.iter().map(|bar| bar.succeeded + bar.failed).max().unwrap_or(0).max(1);
-            let stretch = stretch.get();
+            let bucket_micros = bucket_micros.get();
             let (mut good, mut bad) = (String::new(), String::new());
             for (index, bar) in bars.iter().enumerate() {
-                let left = scale.x(index as u64 * stretch);
-                let right = scale.x((index as u64 + 1) * stretch);
+                let left = scale.x(index as u64 * bucket_micros);
+                let right = scale.x((index as u64 + 1) * bucket_micros);
                 if right < 0.0 || left > scale.width || bar.succeeded + bar.failed == 0 {
                     continue;
                 }
@@ -341,7 +343,7 @@ fn Operations(
     });
     view! {
         <div class="lane lane-operations">
-            <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img" aria-label="Client operations over time: those that ended well, and those that did not">
+            <svg width=move || format_px(scale.get().width) height=format_px(BARS_HEIGHT) role="img" aria-label="Successful and failed client operations over time">
                 <path class="operations-good" d=move || paths.with(|paths| paths.0.clone())></path>
                 <path class="operations-bad" d=move || paths.with(|paths| paths.1.clone())></path>
             </svg>
@@ -429,7 +431,7 @@ fn VerdictMarks(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_ui::player::fact::Time;
+    use shardlab_ui::player::session::Time;
 
     #[test]
     fn verdict_markers_do_not_overlap() {

@@ -9,22 +9,22 @@ use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
 
 #[component]
-pub fn Transport(player: Player) -> impl IntoView {
+pub fn PlaybackControls(player: Player) -> impl IntoView {
     let end = player.watch_run(|session| session.end().0);
     let label = Memo::new(move |_| if player.playing.get() { "Pause" } else { "Play" }.to_owned());
     let icon = Memo::new(move |_| if player.playing.get() { "pause" } else { "play" }.to_owned());
     view! {
-        <div class="transport" role="toolbar" aria-label="Transport" data-role="transport">
+        <div class="transport" role="toolbar" aria-label="Playback controls" data-role="transport">
             <div class="transport-group">
-                <Button label="To the start" icon="to-start" bare=true class="plain" key="Home" role_name="to-start"
+                <Button label="Go to start" icon="to-start" icon_only=true class="plain" shortcut="Home" data_role="to-start"
                     on_press=move |()| { player.pause(); player.seek(0); } />
-                <Button label="Step back" icon="step-back" bare=true class="plain" key="," role_name="step-back"
+                <Button label="Step back" icon="step-back" icon_only=true class="plain" shortcut="," data_role="step-back"
                     on_press=move |()| player.step_back() />
-                <Button label=label icon=icon bare=true class="main" key="Space" role_name="play" id="play"
+                <Button label=label icon=icon icon_only=true class="main" shortcut="Space" data_role="play" id="play"
                     on_press=move |()| player.toggle() />
-                <Button label="Step one event" icon="step" bare=true class="plain" key="." role_name="step-event"
+                <Button label="Step one event" icon="step" icon_only=true class="plain" shortcut="." data_role="step-event"
                     on_press=move |()| player.step_event() />
-                <Button label="Step one message" icon="message" bare=true class="plain" key="M" role_name="step-message"
+                <Button label="Step one message" icon="message" icon_only=true class="plain" shortcut="M" data_role="step-message"
                     on_press=move |()| player.step_message() />
             </div>
             <p class="transport-clock" data-role="clock" data-at=move || player.clock.get().to_string()>
@@ -102,7 +102,7 @@ pub fn RunUntil(
     };
     view! {
         <form class="until" class:until-log=narrow on:submit=submit>
-            <label class="hidden-words" for=id>"Run until an event that says"</label>
+            <label class="hidden-words" for=id>"Run until an event matches"</label>
             <input
                 id=id
                 class="field"

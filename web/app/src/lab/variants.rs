@@ -42,7 +42,7 @@ impl VariantRuns {
         self.total.set(0);
     }
 
-    /// Whether more members are expected. Reactive.
+    /// Whether more results are expected. Reactive.
     #[must_use]
     pub fn is_pending(self) -> bool {
         self.worker.is_running() && self.members.with(Vec::len) < self.total.get() as usize

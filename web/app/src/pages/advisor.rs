@@ -9,11 +9,11 @@ use std::time::Duration;
 use wasm_bindgen_futures::JsFuture;
 use web_sys::{DragEvent, Event, File, HtmlInputElement};
 
-use crate::panels::files::{TABLE, read_chunk};
+use crate::panels::files::{TABLE, looks_binary, read_chunk};
 use shardlab_layout::unit;
 use shardlab_ui::player::encode_link;
-use shardlab_ui::player::fact::placement_scenario;
-use shardlab_ui::player::fact::shard_key::{
+use shardlab_ui::player::session::placement_scenario;
+use shardlab_ui::player::session::shard_key::{
     self, Advice, Candidate, ShardingRequirements, TableSample,
 };
 use shardlab_ui::views::chart::Tables;
@@ -106,13 +106,13 @@ impl AdvisorState {
 
     fn fail(self, text: String) {
         self.status.set(String::new());
-        self.analysis.set(Err(text));
+        self.analysis.set(Err(crate::sentence(&text)));
     }
 
     /// Reports invalid queries, keeping the analysis of the last valid ones.
     fn reject_queries(self, text: String) {
         self.status.set(String::new());
-        self.query_error.set(text);
+        self.query_error.set(crate::sentence(&text));
     }
 
     fn load_example(self) {
@@ -132,7 +132,7 @@ impl AdvisorState {
                     guessed: true,
                     ..WorkloadInput::default()
                 };
-                self.load_generated("invented.csv", &generated.csv, Some(input));
+                self.load_generated("synthetic.csv", &generated.csv, Some(input));
             }
             Err(text) => {
                 self.next_generation();
@@ -166,11 +166,11 @@ impl AdvisorState {
                     return;
                 }
                 let Some(mut chunk) = chunk else {
-                    return self.fail(format!("{name} cannot be read by this browser."));
+                    return self.fail(format!("Could not read {name}."));
                 };
-                if chunk.iter().take(4_096).filter(|byte| **byte == 0).count() > 8 {
+                if looks_binary(&chunk) {
                     return self.fail(format!(
-                        "{name} is no text: save it as CSV or plain text, in UTF-8."
+                        "File {name} is not text. Save it as UTF-8 CSV or plain text."
                     ));
                 }
                 at += step;
@@ -186,7 +186,7 @@ impl AdvisorState {
                 sample.read(&chunk, at >= chunks);
                 if sample.pending_bytes() as f64 > CHUNK_BYTES {
                     return self.fail(format!(
-                        "{name} has a cell without an end: a quotation mark may be missing."
+                        "File {name} has an unterminated field; a closing quote may be missing."
                     ));
                 }
                 self.status.set(format!(
@@ -196,7 +196,7 @@ impl AdvisorState {
                 ));
             }
             let Some(sample) = sample.filter(|sample| sample.sampled_rows() > 0) else {
-                return self.fail(format!("{name} has no rows under its first line."));
+                return self.fail(format!("File {name} has no data rows."));
             };
             let WorkloadInput { queries, guessed, assumptions } = input
                 .unwrap_or_else(|| WorkloadInput { guessed: true, ..WorkloadInput::default() });
@@ -219,7 +219,7 @@ impl AdvisorState {
         let input = self.queries.get_untracked();
         if input.trim().is_empty() {
             return self.reject_queries(
-                "Say how the table is asked: that decides between keys.".to_owned(),
+                "Enter at least one query pattern; the best key depends on the workload.".to_owned(),
             );
         }
         let Some(queries) = self.sample.with_value(|sample| {
@@ -243,7 +243,7 @@ impl AdvisorState {
         spawn_local(async move {
             let mut candidates = Vec::new();
             for (at, columns) in all.iter().enumerate() {
-                self.status.set(format!("Measuring key {} of {}", at + 1, all.len()));
+                self.status.set(format!("Evaluating key {} of {}", at + 1, all.len()));
                 yield_to_browser().await;
                 if !self.is_current(generation) {
                     return;
@@ -281,10 +281,10 @@ async fn yield_to_browser() {
 
 #[component]
 pub fn ShardKeyAdvisor() -> impl IntoView {
-    let choice = AdvisorState::new();
+    let state = AdvisorState::new();
     // Restore the table when the user returns from the lab.
     if let Some(table) = TABLE.with_borrow(Clone::clone) {
-        choice.read(table, ASKED.with_borrow(Clone::clone));
+        state.read(table, ASKED.with_borrow(Clone::clone));
     }
     let edit_count = StoredValue::new(0_u32);
     let measure_debounced = move || {
@@ -293,7 +293,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
         set_timeout(
             move || {
                 if edit_count.try_get_value() == Some(this_edit) {
-                    choice.measure();
+                    state.measure();
                 }
             },
             Duration::from_millis(DEBOUNCE_MS),
@@ -320,12 +320,12 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
     let columns = NodeRef::<html::Textarea>::new();
     let synthesize = move |()| {
         if let Some(field) = columns.get_untracked() {
-            choice.synthesize(&field.value());
+            state.synthesize(&field.value());
         }
     };
     let answer = move || {
-        choice.analysis.get().map(|analysis| {
-            analysis.map(|analysis| view! { <Recommendation choice=choice found=analysis /> })
+        state.analysis.get().map(|analysis| {
+            analysis.map(|analysis| view! { <Recommendation state=state analysis=analysis /> })
         })
     };
     let alert = |errors: ArcRwSignal<Errors>| {
@@ -336,7 +336,7 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
     view! {
         <div class="gallery-page">
             <header class="header wide">
-                <a class="wordmark" href="#" title="To the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
+                <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
                 <div class="header-tools"><ThemeSwitch /></div>
             </header>
             <main class="choose"
@@ -345,12 +345,13 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                     event.prevent_default();
                     let files = event.data_transfer().and_then(|data| data.files());
                     if let Some(file) = files.and_then(|files| files.get(0)) {
-                        choice.read(file, None);
+                        state.read(file, None);
                     }
                 }
             >
                 <h1>"Which column should be the shard key?"</h1>
-                <p class="quiet">"Give a table as CSV, with the names of its columns in the first line. It is read in this page and sent nowhere."</p>
+                <p class="quiet">"Open a CSV file with a header row. It is processed in your \
+                 browser and never uploaded."</p>
                 <div class="button-row">
                     <label class="button main">
                         "Choose a table"
@@ -358,52 +359,53 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
                             on:change=move |event: Event| {
                                 let input = event_target::<HtmlInputElement>(&event);
                                 if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                                    choice.read(file, None);
+                                    state.read(file, None);
                                 }
                                 input.set_value("");
                             } />
                     </label>
-                    <Button label="Try it on an example" role_name="choose-example" on_press=move |()| choice.load_example() />
+                    <Button label="Try it on an example" data_role="choose-example" on_press=move |()| state.load_example() />
                 </div>
                 <details class="choose-columns">
-                    <summary>"No table at hand? Write its columns"</summary>
+                    <summary>"No CSV file? Enter the columns instead"</summary>
                     <label>
-                        "A header line or a CREATE TABLE; the rows are invented"
+                        "CSV header or CREATE TABLE statement; rows are generated"
                         <textarea class="field pasted" rows="4" spellcheck="false" data-role="choose-columns" node_ref=columns
                             placeholder="id, tenant_id, status, created_at"></textarea>
                     </label>
-                    <div class="button-row"><Button label="Invent rows" class="small" role_name="choose-invent" on_press=synthesize /></div>
+                    <div class="button-row"><Button label="Generate rows" class="small" data_role="choose-invent" on_press=synthesize /></div>
                 </details>
-                <Show when=move || choice.table.with(|table| !table.0.is_empty())>
+                <Show when=move || state.table.with(|table| !table.0.is_empty())>
                     <form class="choose-form" on:submit=|event| event.prevent_default()>
                         <label class="choose-queries">
-                            "How it is asked: columns that a query gives, with its share"
+                            "Query patterns: filter columns and their share of the workload"
                             <input class="field" spellcheck="false" autocomplete="off" data-role="choose-queries"
-                                aria-invalid=move || choice.query_error.with(|text| !text.is_empty()).to_string()
-                                prop:value=move || choice.queries.get()
+                                aria-invalid=move || state.query_error.with(|text| !text.is_empty()).to_string()
+                                prop:value=move || state.queries.get()
                                 on:input=move |event: Event| {
-                                    choice.guessed.set(false);
-                                    choice.queries.set(event_target_value(&event));
+                                    state.guessed.set(false);
+                                    state.queries.set(event_target_value(&event));
                                     measure_debounced();
                                 } />
                         </label>
-                        {number("Nodes", "choose-nodes", choice.nodes, 64)}
-                        {number("And then", "choose-then", choice.nodes_after, 64)}
-                        {number("Replicas of each", "choose-replicas", choice.replicas, 7)}
+                        {number("Nodes", "choose-nodes", state.nodes, 64)}
+                        {number("Nodes after resize", "choose-then", state.nodes_after, 64)}
+                        {number("Replication factor", "choose-replicas", state.replicas, 7)}
                     </form>
-                    {move || Some(choice.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
-                        <p class="state fault" role="alert">{text}" The answer below is for the queries before."</p>
+                    {move || Some(state.query_error.get()).filter(|text| !text.is_empty()).map(|text| view! {
+                        <p class="state fault" role="alert">{text}" The recommendation below is for the last valid queries."</p>
                     })}
-                    <p hidden=move || !choice.guessed.get()>"These queries are guessed from the names of the columns. Write yours, such as “user_id 70%, created range 30%”."</p>
-                    <p hidden=move || choice.assumptions.with(String::is_empty)>"The rows are invented. "{move || choice.assumptions.get()}" One large value would change the answer."</p>
+                    <p hidden=move || !state.guessed.get()>"These queries were guessed from the \
+                     column names. Enter your own, such as “user_id 70%, created range 30%”."</p>
+                    <p hidden=move || state.assumptions.with(String::is_empty)>"The rows are synthetic. "{move || state.assumptions.get()}" A single very frequent value would change the recommendation."</p>
                 </Show>
-                <p role="status" class="quiet" data-role="choose-busy">{move || choice.status.get()}</p>
+                <p role="status" class="quiet" data-role="choose-busy">{move || state.status.get()}</p>
                 <ErrorBoundary fallback=alert>{answer}</ErrorBoundary>
-                <div class="button-row" hidden=move || choice.analysis.with(|analysis| !matches!(analysis, Ok(Some(_))))>
-                    <Button label="Also the pairs that no query gives" class="small" role_name="choose-pairs" pressed=choice.every_pair
+                <div class="button-row" hidden=move || state.analysis.with(|analysis| !matches!(analysis, Ok(Some(_))))>
+                    <Button label="Include column pairs that no query filters on" class="small" data_role="choose-pairs" pressed=state.every_pair
                         on_press=move |()| {
-                            choice.every_pair.update(|it| *it = !*it);
-                            choice.measure();
+                            state.every_pair.update(|it| *it = !*it);
+                            state.measure();
                         } />
                 </div>
             </main>
@@ -413,11 +415,11 @@ pub fn ShardKeyAdvisor() -> impl IntoView {
 
 /// The recommended key and the table of all candidates.
 #[component]
-fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
-    let Analysis { candidates, advice, workload } = found;
-    let names = choice.names();
-    let (table, fraction_read) = choice.table.get_untracked();
-    let (seen, sampled) = choice.sample.with_value(|it| {
+fn Recommendation(state: AdvisorState, analysis: Analysis) -> impl IntoView {
+    let Analysis { candidates, advice, workload } = analysis;
+    let names = state.names();
+    let (table, fraction_read) = state.table.get_untracked();
+    let (seen, sampled) = state.sample.with_value(|it| {
         it.as_ref().map_or((0, 0), |it| (it.total_rows, it.sampled_rows() as u64))
     });
     let measured = if seen == sampled && fraction_read >= 1.0 {
@@ -427,13 +429,15 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
         let sampled = unit::with_commas(sampled);
         let error = match fraction_read < 1.0 {
             true => format!(
-                ", in {MAX_CHUNKS} blocks spread over the file. A share is within 0.3 % of the whole table's if its rows are in no order; of a column by which it is sorted, within {}",
+                ", in {MAX_CHUNKS} evenly spaced blocks. Shares are accurate to 0.3 % if the \
+                 rows are unordered, and to {} for a sorted column",
                 unit::percent(2.0 / MAX_CHUNKS)
             ),
-            false => ": a share is within 0.3 % of the whole table's".to_owned(),
+            false => "; shares are accurate to 0.3 %".to_owned(),
         };
         format!(
-            "{sampled} rows of {table}, drawn by lot from about {all}{error}. Values are those of the sample; the table has at least as many."
+            "{sampled} rows of {table}, randomly sampled from about {all}{error}. Distinct \
+             counts refer to the sample and are lower bounds."
         )
     };
     let list = |text: Vec<String>| {
@@ -442,7 +446,7 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
     let load = format!("Max/mean load, {} nodes", workload.nodes);
     let moved = format!("Moved, {} to {} nodes", workload.nodes, workload.target_nodes);
     // No node has two replicas of a row.
-    let replicas = choice.replicas.get_untracked().min(workload.target_nodes);
+    let replicas = state.replicas.get_untracked().min(workload.target_nodes);
     // A row that changes its shard goes to every replica of the new one.
     let scale = f64::from(replicas) * seen as f64 / fraction_read / sampled.max(1) as f64;
     let data_moved = format!("Data moved, × {replicas}");
@@ -454,8 +458,8 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
             vec![
                 shard_key::candidate_name(it, &names),
                 unit::with_commas(it.distinct as u64),
-                if it.is_unique { "each once".to_owned() } else { it.top.0.clone() },
-                if it.is_unique { "one".to_owned() } else { unit::percent(it.top.1) },
+                if it.is_unique { "all unique".to_owned() } else { it.top.0.clone() },
+                if it.is_unique { "1 row".to_owned() } else { unit::percent(it.top.1) },
                 format!("{:.2}", it.imbalance),
                 format!("{:.1}", it.mean_fan_out),
                 unit::percent(it.peak_query_share),
@@ -502,17 +506,18 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
     let sort = TableSort::default();
     let headers = [
         "Key",
-        "Values",
-        "Most frequent",
-        "Its rows",
+        "Distinct values",
+        "Top value",
+        "Top value share",
         &load,
         "Nodes per query",
-        "Busiest node answers",
+        "Busiest node's query share",
         &moved,
         &data_moved,
-        "Against it",
+        "Drawback",
     ];
     let headers = headers.into_iter().enumerate().map(|(at, head)| match at {
+        // The text columns are not sortable.
         0 | 2 | 9 => Either::Left(view! { <th scope="col">{head.to_owned()}</th> }),
         _ => Either::Right(sort.header(at, head, head.to_owned().into_any())),
     });
@@ -523,7 +528,7 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
         view! {
             <tr class:best=at == 0>
                 <th scope="row">{match link {
-                    Some(link) => Either::Left(view! { <a href=link title="See where its keys go">{key}</a> }),
+                    Some(link) => Either::Left(view! { <a href=link title="Simulate placement with this key">{key}</a> }),
                     None => Either::Right(key),
                 }}</th>
                 {cells.map(|cell| view! { <td>{cell}</td> }).collect_view()}
@@ -531,7 +536,7 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
         }
     };
     let all = view! {
-        <div class="compare-scroll" tabindex="0" role="region" aria-label="All keys">
+        <div class="compare-scroll" tabindex="0" role="region" aria-label="Candidate keys">
             <table class="metrics compare-table">
                 <caption>{measured}</caption>
                 <thead><tr>{headers.collect_view()}</tr></thead>
@@ -540,18 +545,18 @@ fn Recommendation(choice: AdvisorState, found: Analysis) -> impl IntoView {
         </div>
     };
     view! {
-        <section class="chosen" data-role="choose-answer" aria-label="The answer">
+        <section class="chosen" data-role="choose-answer" aria-label="Recommendation">
             <h2>{advice.headline.clone()}</h2>
             {list(advice.reasons.clone())}
             {(!advice.steps.is_empty()).then(|| view! {
-                <h3>"What to do"</h3>
+                <h3>"Next steps"</h3>
                 {list(advice.steps.clone())}
             })}
             {(!advice.caveats.is_empty()).then(|| view! {
-                <h3>"What would change that"</h3>
+                <h3>"Caveats"</h3>
                 {list(advice.caveats.clone())}
             })}
-            <Tables title="All keys">{all}</Tables>
+            <Tables title="Candidate keys">{all}</Tables>
         </section>
     }
 }

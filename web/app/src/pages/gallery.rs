@@ -17,12 +17,12 @@ use crate::panels::history::OpenHistoryImport;
 #[component]
 pub fn Gallery(
     /// Renders all cards at once, so that the scroll position can be restored.
-    returning: bool,
+    is_return_visit: bool,
     /// The search text. The caller owns it so that it survives a visit to the lab.
     search: RwSignal<String>,
 ) -> impl IntoView {
     // On the first visit the hero is painted before the cards are built.
-    let painted = RwSignal::new(returning);
+    let painted = RwSignal::new(is_return_visit);
     request_animation_frame(move || set_timeout(move || _ = painted.try_set(true), Duration::ZERO));
     let ready = Memo::new(move |_| painted.get());
     // The skip link may be used before its target is rendered.
@@ -47,11 +47,12 @@ pub fn Gallery(
             </header>
             <main>
                 <Hero text=scenarios::HERO />
-                <p class="quiet gallery-comes" role="status" hidden=move || ready.get()>"The gallery is on its way."</p>
-                <Show when=move || ready.get()><Catalog at_once=returning search=search /></Show>
+                <p class="quiet gallery-comes" role="status" hidden=move || ready.get()>"Loading the gallery …"</p>
+                <Show when=move || ready.get()><Catalog render_eagerly=is_return_visit search=search /></Show>
             </main>
             <footer class="footer quiet">
-                <p>"Everything runs in this page. A link carries the whole text of a run; nothing is sent to a server."</p>
+                <p>"Everything runs in your browser. A link contains the whole scenario; nothing \
+                 is sent to a server."</p>
             </footer>
         </div>
     }
@@ -61,7 +62,7 @@ pub fn Gallery(
 #[component]
 fn Catalog(
     /// Renders all cards at once instead of one theme per task.
-    at_once: bool,
+    render_eagerly: bool,
     search: RwSignal<String>,
 ) -> impl IntoView {
     let level = RwSignal::new(None);
@@ -86,16 +87,16 @@ fn Catalog(
     let has_matches = move |theme: usize| counts.with(|counts| counts[theme] > 0);
     let found = move || counts.with(|counts| counts.iter().sum::<usize>());
     let count_label = move || match found() {
-        0 => "No scenario says all of this. ".to_owned(),
+        0 => "No matching scenarios. ".to_owned(),
         found if found == total => format!("{total} scenarios"),
         found => format!("{found} of {total} scenarios"),
     };
-    let rendered = RwSignal::new(if at_once { themes.len() } else { 0 });
+    let rendered = RwSignal::new(if render_eagerly { themes.len() } else { 0 });
     render_incrementally(rendered, themes.len());
     let theme = |at: usize, title: &'static str, list: Vec<&'static Header>| {
         let card = move |&header: &&'static Header| {
             let preview = Signal::derive(move || previews.get()?.ok()?.get(header.name));
-            view! { <Card header=header sought=filter preview=preview /> }
+            view! { <Card header=header filter=filter preview=preview /> }
         };
         let rendered = Memo::new(move |_| rendered.get() > at);
         view! {
@@ -185,7 +186,7 @@ fn path(path: &'static LearningPath) -> impl IntoView {
     view! {
         <li class="path">
             <h2>{path.title}</h2>
-            <p class="quiet">{format!("At the end you know {}.", path.outcome)}</p>
+            <p class="quiet">{format!("You will learn {}.", path.outcome)}</p>
             <ol>{path.steps.iter().map(step).collect_view()}</ol>
             {path.own_data_link.map(|(text, to)| view! { <p><a class="button small" data-role="path-own" href=format!("#{to}")>{text}</a></p> })}
         </li>
@@ -198,7 +199,7 @@ fn ImportHistoryLink() -> impl IntoView {
     let OpenHistoryImport(open) = expect_context();
     let address = format!("{}&view=history", url::gallery("one-order"));
     view! {
-        <p class="theme-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Judge a history of your own"</a></p>
+        <p class="theme-more"><a class="button small" data-role="own-history" href=address on:click=move |_| open.set(true)>"Check your own history"</a></p>
     }
 }
 
@@ -216,14 +217,14 @@ fn focus_section(target: &str) {
 #[component]
 fn Card(
     header: &'static Header,
-    sought: Memo<GalleryFilter>,
+    filter: Memo<GalleryFilter>,
     preview: Signal<Option<&'static Preview>>,
 ) -> impl IntoView {
     let verdict = move || preview.get()?.verdict.as_ref();
     let (question, answer) =
         header.summary.split_at(header.summary.find("? ").map_or(0, |at| at + 1));
     view! {
-        <li class="card" data-scenario=header.name hidden=move || !sought.with(|sought| sought.matches(header))>
+        <li class="card" data-scenario=header.name hidden=move || !filter.with(|filter| filter.matches(header))>
             <a class="card-link" href=url::gallery(header.name)>
                 <Picture preview=preview />
                 <div class="card-words">

@@ -10,7 +10,7 @@ use crate::lab::stage::Stage;
 use crate::panels::caption::Caption;
 use shardlab_layout::unit;
 use shardlab_ui::lab::use_labs;
-use shardlab_ui::player::fact::{MemberStatus, PowerState, Role};
+use shardlab_ui::player::session::{MemberStatus, PowerState, Role};
 use shardlab_ui::player::{Player, speed};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::icon::Icon;
@@ -26,6 +26,15 @@ const QUESTIONS: [(&str, &str); 4] = [
     ("Is a lease read safe when clocks drift?", "#gallery=reads-lease-drift&view=results"),
 ];
 
+/// Key counts, summed over all clusters.
+#[derive(Clone, Copy, PartialEq)]
+struct KeyTotals {
+    keys: u64,
+    moved: u64,
+    unavailable: u64,
+    lost: u64,
+}
+
 #[component]
 pub fn Hero(
     /// Scenario source.
@@ -37,15 +46,15 @@ pub fn Hero(
     // Start the simulation after the first paint.
     request_animation_frame(move || set_timeout(move || player.request_frames(), Duration::ZERO));
     let totals = player.watch_snapshot(|snapshot| {
-        let sum = |field: fn(&shardlab_ui::player::fact::ClusterSnapshot) -> u64| {
+        let sum = |field: fn(&shardlab_ui::player::session::ClusterSnapshot) -> u64| {
             snapshot.clusters.iter().map(field).sum::<u64>()
         };
-        (
-            sum(|cluster| cluster.keys),
-            sum(|cluster| cluster.moved),
-            sum(|cluster| cluster.unavailable),
-            sum(|cluster| cluster.lost),
-        )
+        KeyTotals {
+            keys: sum(|cluster| cluster.keys),
+            moved: sum(|cluster| cluster.moved),
+            unavailable: sum(|cluster| cluster.unavailable),
+            lost: sum(|cluster| cluster.lost),
+        }
     });
     let up = player.watch_snapshot(|snapshot| {
         let storage: Vec<_> =
@@ -56,7 +65,7 @@ pub fn Hero(
     // Baseline for showing only the keys that the latest join moved.
     let moved_before = RwSignal::new(0);
     let add = move |()| {
-        moved_before.set(totals.get_untracked().1);
+        moved_before.set(totals.get_untracked().moved);
         player.inject(&format!("join {}", player.read(|session| session.next_node_name(None))));
         player.play();
     };
@@ -68,7 +77,7 @@ pub fn Hero(
             .map(|node| node.name.clone())
     });
     let crash_label = Memo::new(move |_| {
-        down.get().map_or_else(|| "Crash one".to_owned(), |name| format!("Bring {name} back"))
+        down.get().map_or_else(|| "Crash a node".to_owned(), |name| format!("Restart {name}"))
     });
     let crash_icon =
         Memo::new(move |_| if down.get().is_some() { "restart" } else { "crash" }.to_owned());
@@ -100,7 +109,7 @@ pub fn Hero(
         player.read(|session| format!("#{}", session.link()))
     };
     let share_moved = move || {
-        let (keys, moved, ..) = totals.get();
+        let KeyTotals { keys, moved, .. } = totals.get();
         if keys == 0 { 0.0 } else { moved.saturating_sub(moved_before.get()) as f64 / keys as f64 }
     };
     let counted = |keys: u64| (unit::count(keys as f64), keys == 0);
@@ -109,22 +118,23 @@ pub fn Hero(
             <div class="hero-words">
                 <h1>"Build a distributed database, break it, and measure what happens."</h1>
                 <p class="hero-claim">
-                    "Storage nodes share "{move || unit::count(totals.get().0 as f64)}
-                    " keys on a ring, here in this page. Every number is measured in this very run."
+                    "Storage nodes share "{move || unit::count(totals.get().keys as f64)}
+                    " keys on a hash ring, simulated in your browser. Every number is measured \
+                     live."
                 </p>
                 <div class="button-row hero-buttons">
-                    <Button label="Add a node" icon="plus" class="main" role_name="hero-add" on_press=add />
-                    <Button label=crash_label icon=crash_icon role_name="hero-crash" on_press=crash />
+                    <Button label="Add a node" icon="plus" class="main" data_role="hero-add" on_press=add />
+                    <Button label=crash_label icon=crash_icon data_role="hero-crash" on_press=crash />
                     <a class="button" href=link data-role="hero-open">
                         <Icon name="open" />
                         <span>"Open in the lab"</span>
                     </a>
                 </div>
                 <dl class="figures">
-                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) meaning="rest" />
-                    <HeroMetric name="Last join moved" value=Memo::new(move |_| (unit::percent(share_moved()), share_moved() == 0.0)) meaning="moved" />
-                    <HeroMetric name="Unavailable" value=Memo::new(move |_| counted(totals.get().2)) meaning="waiting" />
-                    <HeroMetric name="Data loss" value=Memo::new(move |_| counted(totals.get().3)) meaning="fault" />
+                    <HeroMetric name="Nodes running" value=Memo::new(move |_| { let (up, all) = up.get(); (if up == all { up.to_string() } else { format!("{up} of {all}") }, all == 0) }) color_class="rest" />
+                    <HeroMetric name="Last join moved" value=Memo::new(move |_| (unit::percent(share_moved()), share_moved() == 0.0)) color_class="moved" />
+                    <HeroMetric name="Unavailable" value=Memo::new(move |_| counted(totals.get().unavailable)) color_class="waiting" />
+                    <HeroMetric name="Data loss" value=Memo::new(move |_| counted(totals.get().lost)) color_class="fault" />
                 </dl>
                 <p class="hero-clock quiet">
                     <button type="button" class="link" data-role="hero-play" on:click=move |_| player.toggle()>
@@ -134,8 +144,8 @@ pub fn Hero(
                     <span class="mono">{move || unit::clock(player.clock.get() / 1000 * 1000)}</span>
                     {move || format!(", {} of real time", speed::label(player.speed.get()))}
                 </p>
-                <nav class="hero-asked" aria-label="Questions, each with a run that answers it">
-                    <h2>"What people ask"</h2>
+                <nav class="hero-asked" aria-label="Common questions">
+                    <h2>"Common questions"</h2>
                     <ul>{QUESTIONS.map(|(question, to)| view! { <li><a href=to>{question}</a></li> }).into_iter().collect_view()}</ul>
                 </nav>
             </div>
@@ -152,11 +162,11 @@ pub fn Hero(
 fn HeroMetric(
     name: &'static str,
     value: Memo<(String, bool)>,
-    meaning: &'static str,
+    color_class: &'static str,
 ) -> impl IntoView {
     let is_zero = move || value.with(|value| value.1);
     view! {
-        <div class=format!("figure {meaning}") class:idle=is_zero data-figure=name>
+        <div class=format!("figure {color_class}") class:idle=is_zero data-figure=name>
             <dt>{name}</dt>
             <dd>{move || value.get().0}</dd>
         </div>

@@ -7,16 +7,16 @@ use wasm_bindgen::JsCast;
 
 use super::scenarios;
 use super::shortcuts::{self, PageCommand};
-use crate::lab::branches::{BesideStage, Branches, ComparedBranch};
+use crate::lab::branches::{BranchStage, Branches, ComparedBranch};
 use crate::lab::inspector::Inspector;
 use crate::lab::legend::Legend;
 use crate::lab::metrics::{Metrics, default_series};
 use crate::lab::results::Results;
 use crate::lab::seed_variance::SeedVariance;
-use crate::lab::stage::{Halted, Preparing, Stage};
+use crate::lab::stage::{HaltNotice, SimulationProgress, Stage};
 use crate::lab::timeline::Timeline;
-use crate::lab::transport::{RunUntil, Transport};
-use crate::panels::caption::{Caption, Steps};
+use crate::lab::transport::{RunUntil, PlaybackControls};
+use crate::panels::caption::{Caption, CaptionSteps};
 use crate::panels::files::{KeyImportPanel, MissingFilePrompt};
 use crate::panels::history::HistoryView;
 use crate::panels::key_lookup::KeyLookup;
@@ -29,15 +29,15 @@ use crate::panels::verdicts::{Verdicts, mask_unrevealed, summary};
 use shardlab_layout::unit;
 use shardlab_ui::export;
 use shardlab_ui::lab::{LabUi, Labs, Panel};
-use shardlab_ui::player::fact::{MarkerView, Outcome, Session};
+use shardlab_ui::player::session::{MarkerView, Outcome, Session};
 use shardlab_ui::player::{Player, StageMode, speed};
 use shardlab_ui::url::{self, UrlState};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::focus::focus;
-use shardlab_ui::widgets::fold::Fold;
+use shardlab_ui::widgets::fold::Collapsible;
 use shardlab_ui::widgets::icon::{Icon, Wordmark};
-use shardlab_ui::widgets::keys::KeyHelp;
-use shardlab_ui::widgets::later::Later;
+use shardlab_ui::widgets::keys::ShortcutHelp;
+use shardlab_ui::widgets::later::Deferred;
 use shardlab_ui::widgets::live_region::LiveRegion;
 use shardlab_ui::widgets::media::use_media_query;
 use shardlab_ui::widgets::menu::Menu;
@@ -48,18 +48,21 @@ use shardlab_ui::widgets::store::use_stored;
 use shardlab_ui::widgets::tabs::Tabs;
 use shardlab_ui::widgets::theme::ThemeSwitch;
 
+/// Minimum and maximum widths of the side panels, in pixels.
 const SCRIPT_WIDTHS: (f64, f64) = (240.0, 720.0);
 const INSPECTOR_WIDTHS: (f64, f64) = (260.0, 640.0);
+/// The initial speed plays a whole run in about this much real time.
+const TARGET_PLAYBACK_SECONDS: f64 = 24.0;
 
 #[component]
 pub fn Lab(
     player: Player,
     /// The initial notice, for example about a damaged link.
-    told: Option<Notice>,
-    /// Whether only the stage and the transport show.
+    initial_notice: Option<Notice>,
+    /// Shows only the stage and the playback controls.
     embed: bool,
 ) -> impl IntoView {
-    let notice = RwSignal::new(told);
+    let notice = RwSignal::new(initial_notice);
     let keys_open = RwSignal::new(false);
     let script_width = PanelWidth::stored("width.script", 360.0, SCRIPT_WIDTHS);
     let inspector_width = PanelWidth::stored("width.inspector", 340.0, INSPECTOR_WIDTHS);
@@ -84,19 +87,19 @@ pub fn Lab(
         RwSignal::new(player.read(|session| default_series(player.labs, session)));
     let header = player.watch_text(|session| (session.title(), session.summary()));
     let share = move || {
-        let address = address_of(player, false);
-        let text = url::absolute(&address);
-        url::replace(&address);
+        let url_state = address_of(player, false);
+        let text = url::absolute(&url_state);
+        url::replace(&url_state);
         if export::copy_to_clipboard(&text) {
             notice.set(Some(Notice::new(
                 NoticeLevel::Success,
                 format!(
-                    "The link to this moment is on your clipboard, {} characters.",
+                    "Link copied to the clipboard ({} characters).",
                     unit::with_commas(text.len() as u64)
                 ),
             )));
         } else {
-            notice.set(Some(Notice::new(NoticeLevel::Info, "The address bar holds the link to this moment; this browser does not let a page copy it.")));
+            notice.set(Some(Notice::new(NoticeLevel::Info, "The browser blocked copying. Copy the link from the address bar.")));
         }
     };
     let focus_editor = move || {
@@ -134,7 +137,7 @@ pub fn Lab(
     });
     Effect::new(move || {
         if let Some(text) = player.missed_breakpoint.get() {
-            let text = format!("No later event says “{text}”; it has gone to its end.");
+            let text = format!("No later event matches “{text}”; the run has ended.");
             notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
@@ -142,7 +145,7 @@ pub fn Lab(
         player.watch_run(|session| session.truncated().map(|truncation| truncation.message()));
     Effect::new(move || {
         if let Some(truncated) = truncated.get() {
-            let text = format!("{truncated} What was not decided by then is open.");
+            let text = format!("{truncated} Pending expectations remain undecided.");
             notice.set(Some(Notice::new(NoticeLevel::Info, text)));
         }
     });
@@ -154,12 +157,12 @@ pub fn Lab(
         }
         let hidden_from = hidden_from.get();
         player.read(|session| {
-            let told = session.verdicts().into_iter().map(|it| mask_unrevealed(it, hidden_from));
-            let passed = summary(&told.collect::<Vec<_>>(), session.truncated().is_some());
+            let verdicts = session.verdicts().into_iter().map(|it| mask_unrevealed(it, hidden_from));
+            let passed = summary(&verdicts.collect::<Vec<_>>(), session.truncated().is_some());
             // Lines with errors are not checked, so the count alone would mislead.
             let has_errors = session.diagnostics().iter().any(|diagnostic| !diagnostic.is_warning);
             if has_errors && !passed.is_empty() {
-                format!("{passed}, mistakes in the text")
+                format!("{passed}, scenario has errors")
             } else {
                 passed
             }
@@ -167,14 +170,14 @@ pub fn Lab(
     });
     let branch_count = player.watch_run(|session| match session.branches().len() {
         0 => String::new(),
-        count => format!("{count} kept"),
+        count => format!("{count} saved"),
     });
     let narration = narration(player);
     let captions_hidden = RwSignal::new(false);
     let on_take_over = move |()| {
         notice.set(Some(Notice::new(
             NoticeLevel::Info,
-            "From here on the run is yours: what the text had planned for later is taken out. Undo brings it back.",
+            "Statements scheduled after this time were removed. Undo restores them.",
         )));
     };
     // Key lookup is also available in an empty scenario.
@@ -195,7 +198,7 @@ pub fn Lab(
     });
     let captioned = player.watch_text(Session::has_captions);
     let panel_view = move |panel: &'static Panel| {
-        view! { <Fold name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Fold> }
+        view! { <Collapsible name=panel.name title=panel.title open=panel.open>{(panel.view)(player, notice)}</Collapsible> }
     };
     // Keyed by name, so a panel keeps its state while its lab is in use.
     let panels = move |panels_of: fn(&LabUi) -> &'static [Panel]| {
@@ -225,43 +228,43 @@ pub fn Lab(
                 <a class="skip" href="#play" on:click=|event| { event.prevent_default(); focus("play"); }>"Skip to play"</a>
                 <a class="skip" href="#stage" on:click=|event| { event.prevent_default(); focus("stage"); }>"Skip to the stage"</a>
                 <header class="header">
-                    <a class="wordmark" href="#" title="To the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
+                    <a class="wordmark" href="#" title="Back to the gallery" aria-label="Shardlab, to the gallery"><Wordmark /></a>
                     <div class="header-title">
                         <h1>{move || header.get().0}</h1>
                         <p>{move || header.get().1}</p>
                     </div>
                     <div class="header-tools">
-                        <Button label="Undo" icon="undo" bare=true class="plain" key="Ctrl+Z" role_name="undo"
+                        <Button label="Undo" icon="undo" icon_only=true class="plain" shortcut="Ctrl+Z" data_role="undo"
                             disabled=player.watch_text(|session| !session.can_undo()) on_press=move |()| player.undo() />
-                        <Button label="Redo" icon="redo" bare=true class="plain" key="Ctrl+Y" role_name="redo"
+                        <Button label="Redo" icon="redo" icon_only=true class="plain" shortcut="Ctrl+Y" data_role="redo"
                             disabled=player.watch_text(|session| !session.can_redo()) on_press=move |()| player.redo() />
                         <Show when=move || !is_phone.get()><NewSeed player=player /></Show>
                         <Menu label="Export" icon="export"><Exports player=player notice=notice /></Menu>
-                        <Button label="Fold the script" icon="code" bare=true class="plain only-wide" role_name="fold-script"
+                        <Button label="Toggle script" icon="code" icon_only=true class="plain only-wide" data_role="fold-script"
                             pressed=script_open on_press=toggle_script />
-                        <Button label="Fold the inspector" icon="panel" bare=true class="plain only-wide" role_name="fold-inspector"
+                        <Button label="Toggle inspector" icon="panel" icon_only=true class="plain only-wide" data_role="fold-inspector"
                             pressed=inspector_open on_press=toggle_inspector />
-                        <Button label="Keys" icon="keys" bare=true class="plain only-wide" key="?" role_name="show-keys"
+                        <Button label="Keyboard shortcuts" icon="keys" icon_only=true class="plain only-wide" shortcut="?" data_role="show-keys"
                             on_press=move |()| keys_open.update(|open| *open = !*open) />
                         <ThemeSwitch />
-                        <Button label="Share" icon="share" class="main" key="S" role_name="share" on_press=move |()| share() />
+                        <Button label="Share" icon="share" class="main" shortcut="S" data_role="share" on_press=move |()| share() />
                     </div>
                 </header>
             </Show>
             <NoticeBar notice=notice />
             // The controls come first in tab order; the grid places them below the stage.
             <footer class="lab-foot">
-                <Transport player=player />
-                <Later><Timeline player=player picked=selected_series /></Later>
+                <PlaybackControls player=player />
+                <Deferred><Timeline player=player selected_series=selected_series /></Deferred>
             </footer>
             <main class="lab-body">
                 <Show when=move || !embed>
                     <section class="side script-side" id="panel-script" aria-label="Script">
-                        <Later><Script player=player /></Later>
+                        <Deferred><Script player=player /></Deferred>
                         <Show when=move || is_phone.get()>
                             <p class="seed-row quiet">"Seed "{seed}<NewSeed player=player /></p>
                         </Show>
-                        <Fold name="book" title="Words of the language" open=false><LanguageReference player=player /></Fold>
+                        <Collapsible name="book" title="Language reference" open=false><LanguageReference player=player /></Collapsible>
                     </section>
                     <Splitter label="Width of the script" width=script_width />
                 </Show>
@@ -269,52 +272,52 @@ pub fn Lab(
                     <Show when=move || mode.get() != StageMode::Nodes fallback=move || {
                         view! {
                             <div class="stages" class:two=move || compared_branch.with(Option::is_some)>
-                                <Later><Stage player=player /></Later>
+                                <Deferred><Stage player=player /></Deferred>
                                 <For each=move || compared_branch.get() key=ComparedBranch::clone let:branch>
-                                    <BesideStage player=player branch=branch />
+                                    <BranchStage player=player branch=branch />
                                 </For>
                             </div>
                         }
                     }>
                         <Show when=move || mode.get() == StageMode::Messages><SpaceTime player=player /></Show>
                         <Show when=move || mode.get() == StageMode::History><HistoryView player=player /></Show>
-                        <Show when=move || mode.get() == StageMode::Results><Results player=player luck=variance /></Show>
-                        <Preparing player=player />
+                        <Show when=move || mode.get() == StageMode::Results><Results player=player variance=variance /></Show>
+                        <SimulationProgress player=player />
                     </Show>
-                    <Halted player=player />
+                    <HaltNotice player=player />
                     <div class="stage-tools">
                         <Show when=move || mode.get() == StageMode::Nodes && has_machines.get()><Legend player=player /></Show>
                         <StageSwitch player=player has_machines=has_machines />
                     </div>
                     <Caption player=player hidden=captions_hidden />
-                    <Steps player=player hidden=captions_hidden on_taken=on_take_over />
+                    <CaptionSteps player=player hidden=captions_hidden on_edit_from_here=on_take_over />
                     <MissingFilePrompt player=player notice=notice />
                 </section>
                 <Show when=move || !embed>
                     <Splitter label="Width of the inspector" width=inspector_width right=true />
                     <section class="side inspector-side" aria-label="Inspector and results">
                         <div id="panel-inspect" class="side-part">
-                            <Fold name="inspector" title="Inspector"><Inspector player=player /></Fold>
+                            <Collapsible name="inspector" title="Inspector"><Inspector player=player /></Collapsible>
                             {panels(|lab_ui| lab_ui.panels)}
                             <Show when=move || has_key_lookup.get()>
-                                <Fold name="where" title="Where does my key go?" open=false><KeyLookup player=player /></Fold>
-                                <Fold name="keys" title="Your keys" open=false><KeyImportPanel player=player notice=notice /></Fold>
+                                <Collapsible name="where" title="Key lookup" open=false><KeyLookup player=player /></Collapsible>
+                                <Collapsible name="keys" title="Import keys" open=false><KeyImportPanel player=player notice=notice /></Collapsible>
                                 {player.labs.views.iter().flat_map(|lab_ui| lab_ui.tool_panels).map(panel_view).collect_view()}
                             </Show>
                         </div>
                         <div id="panel-results" class="side-part">
                             {panels(|lab_ui| lab_ui.result_panels)}
-                            <Fold name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><NextScenario player=player /></Fold>
-                            <Fold name="sweep" title="Many seeds" open=false><SweepPanel player=player /></Fold>
-                            <Fold name="metrics" title="Figures"><Later><Metrics player=player luck=variance /></Later></Fold>
+                            <Collapsible name="verdicts" title="Verdicts" note=verdicts_note><Verdicts player=player /><NextScenario player=player /></Collapsible>
+                            <Collapsible name="sweep" title="Seed sweep" open=false><SweepPanel player=player /></Collapsible>
+                            <Collapsible name="metrics" title="Metrics"><Deferred><Metrics player=player variance=variance /></Deferred></Collapsible>
                         </div>
                         <div id="panel-log" class="side-part">
                             <RunUntil player=player narrow=true />
                             {move || {
                                 let open = is_log_tab.get();
-                                view! { <Fold name="log" title="Log" open=open><Trace player=player /></Fold> }
+                                view! { <Collapsible name="log" title="Log" open=open><Trace player=player /></Collapsible> }
                             }}
-                            <Fold name="branches" title="Branches" note=branch_count open=false><Branches player=player beside=compared_branch /></Fold>
+                            <Collapsible name="branches" title="Branches" note=branch_count open=false><Branches player=player compared_branch=compared_branch /></Collapsible>
                         </div>
                     </section>
                 </Show>
@@ -323,7 +326,7 @@ pub fn Lab(
                 <nav class="tabs-place" aria-label="Panels"><Tabs
                     label="Panels"
                     tabs=vec![("script", "Script"), ("inspect", "Inspect"), ("results", "Verdicts"), ("log", "Log")]
-                    chosen=tab
+                    selected=tab
                 /></nav>
             </Show>
             <Show when=move || embed>
@@ -332,8 +335,8 @@ pub fn Lab(
                     "Shardlab"
                 </a></header>
             </Show>
-            <KeyHelp open=keys_open keys=shortcuts::help_entries() />
-            <LiveRegion said=narration />
+            <ShortcutHelp open=keys_open shortcuts=shortcuts::help_entries() />
+            <LiveRegion announcement=narration />
         </div>
     }
 }
@@ -377,7 +380,7 @@ fn StageSwitch(player: Player, has_machines: Memo<bool>) -> impl IntoView {
         }
     };
     view! {
-        <div class="switch" role="group" aria-label="What the stage shows">
+        <div class="switch" role="group" aria-label="Stage view">
             {button("show-ring", StageMode::Nodes)}
             {button("show-messages", StageMode::Messages)}
             {button("show-history", StageMode::History)}
@@ -407,15 +410,15 @@ fn Exports(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
             let trace = player.read(export::trace_json);
             export::download_text("trace.json", "application/json", &trace);
         } />
-        <Button label="Picture as SVG" on_press=move |()| export::download_svg(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
-        <Button label="Picture as PNG" on_press=move |()| export::download_png(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
-        <Button label="Code to embed it" on_press=move |()| {
-            let address = url::absolute(&address_of(player, true));
-            let code = format!("<iframe src=\"{address}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
+        <Button label="Image as SVG" on_press=move |()| export::download_svg(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Image as PNG" on_press=move |()| export::download_png(export::capture_stage(|stage| player.labs.overlay_svg(stage)).as_ref(), "") />
+        <Button label="Embed code" on_press=move |()| {
+            let embed_url = url::absolute(&address_of(player, true));
+            let code = format!("<iframe src=\"{embed_url}\" width=\"800\" height=\"560\" title=\"Shardlab\"></iframe>");
             notice.set(Some(if export::copy_to_clipboard(&code) {
-                Notice::new(NoticeLevel::Success, "The code to embed this moment is on your clipboard.")
+                Notice::new(NoticeLevel::Success, "Embed code copied to the clipboard.")
             } else {
-                Notice::new(NoticeLevel::Info, format!("This browser does not let a page copy; this is the code: {code}"))
+                Notice::new(NoticeLevel::Info, format!("The browser blocked copying. Embed code: {code}"))
             }));
         } />
         <Button label="Print" on_press=move |()| { let _ = window().print(); } />
@@ -471,26 +474,26 @@ fn latest_verdict(verdicts: &[(MarkerView, Outcome)], now: u64) -> Option<(u64, 
         at,
         match latest.as_slice() {
             [(mark, Outcome::Held | Outcome::Caught)] => format!("as expected, {}", mark.text),
-            [(mark, Outcome::Failed)] => format!("{} was expected, and does not hold", mark.text),
+            [(mark, Outcome::Failed)] => format!("expectation failed: {}", mark.text),
             many => format!("{passed} of {} expectations hold", many.len()),
         },
     ))
 }
 
-/// Opens a scenario at the time and with the selection given by `address`.
+/// Opens a scenario at the time and with the selection given by `url_state`.
 #[must_use]
-pub fn open(labs: &'static Labs, text: &str, address: &UrlState) -> Player {
+pub fn open(labs: &'static Labs, text: &str, url_state: &UrlState) -> Player {
     let player = Player::open(labs, text);
     let end = player.read(|session| session.end().0);
-    player.speed.set(speed::for_duration(end, 24.0));
+    player.speed.set(speed::for_duration(end, TARGET_PLAYBACK_SECONDS));
     shardlab_ui::shell::save_scenario(text);
-    if let Some(at) = address.at {
+    if let Some(at) = url_state.at {
         player.seek(at);
     }
-    player.selection.set(address.selection.clone());
+    player.selection.set(url_state.selection.clone());
     player
         .stage_mode
-        .set(address.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
+        .set(url_state.stage_mode.unwrap_or_else(|| player.read(StageMode::default_for)));
     player.request_frames();
     player
 }

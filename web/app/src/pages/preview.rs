@@ -26,7 +26,9 @@ pub struct Preview {
 /// The most informative verdict of a run, formatted for its card.
 #[derive(Debug, Deserialize, Serialize)]
 pub struct CardVerdict {
+    /// CSS class of the outcome.
     class: String,
+    /// Symbol of the outcome, such as a check mark.
     sign: String,
     measured: String,
     expectation: String,

@@ -21,38 +21,38 @@ include!(concat!(env!("OUT_DIR"), "/scenarios.rs"));
 /// The scenario that the start page runs.
 pub const HERO: &str = include_str!("hero.lab");
 
-/// The themes of the gallery in their order, each with the tags that belong to it.
+/// Theme titles in display order, with their tags. A scenario's first tag selects its theme.
 const THEMES: [(&str, &[&str]); 22] = [
-    ("Growing and shrinking", &["growth", "leave", "join"]),
-    ("Which strategy", &["strategy"]),
-    ("The circle", &["circle"]),
+    ("Scaling out and in", &["growth", "leave", "join"]),
+    ("Placement strategies", &["strategy"]),
+    ("Consistent hashing", &["hash-ring"]),
     ("Slots and shards", &["shards"]),
     ("Ranges and hot keys", &["range"]),
-    ("Regions, months, tenants", &["partition"]),
-    ("Racks and regions", &["site"]),
+    ("Partitioning by region, time or tenant", &["partitioning"]),
+    ("Racks and regions", &["failure-domains"]),
     ("Balance", &["balance"]),
     ("Load and latency", &["load"]),
-    ("Unique ids", &["ids"]),
-    ("Columns", &["columns"]),
+    ("Unique IDs", &["ids"]),
+    ("Vertical partitioning", &["columns"]),
     ("Crashes and repair", &["crash", "restart"]),
     ("Raft", &["raft"]),
-    ("Ways to read", &["reads"]),
-    ("Stores without a leader", &["quorum"]),
-    ("Shards that move", &["sharded"]),
+    ("Read consistency", &["reads"]),
+    ("Leaderless replication", &["quorum"]),
+    ("Shard migration", &["sharded"]),
     ("Transactions", &["transactions"]),
     ("Transactions across shards", &["commit"]),
     ("Storage engines", &["storage"]),
     ("SQL over shards", &["sql"]),
     (HISTORY_THEME, &["linearizable"]),
-    ("Bugs to switch on", &["bug"]),
+    ("Planted bugs", &["bug"]),
 ];
 
-pub const HISTORY_THEME: &str = "What clients saw";
+pub const HISTORY_THEME: &str = "Client histories";
 
 /// An ordered sequence of scenarios for one goal.
 pub struct LearningPath {
     pub title: &'static str,
-    /// Completes the sentence "At the end you know ...".
+    /// Completes the sentence "You will learn ...".
     pub outcome: &'static str,
     /// Scenario names. A scenario is on at most one path, so its successor is unique.
     pub steps: &'static [&'static str],
@@ -62,8 +62,8 @@ pub struct LearningPath {
 
 pub const LEARNING_PATHS: [LearningPath; 3] = [
     LearningPath {
-        title: "I must choose a shard key",
-        outcome: "which strategy, how many shards, and what a hot key costs",
+        title: "Choose a shard key",
+        outcome: "which strategy to use, how many shards you need, and what a hot key costs",
         steps: &[
             "four-to-five",
             "paper-eight-to-nine",
@@ -79,8 +79,8 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
         own_data_link: Some(("Compare the columns of your table", url::CHOOSE_KEY_ROUTE)),
     },
     LearningPath {
-        title: "I want to understand consensus",
-        outcome: "how a leader is found, what it may promise, and which reads to trust",
+        title: "Understand consensus",
+        outcome: "how a leader is elected, when entries commit, and which reads are linearizable",
         steps: &[
             "raft-election",
             "raft-leader-falls",
@@ -94,8 +94,8 @@ pub const LEARNING_PATHS: [LearningPath; 3] = [
         own_data_link: None,
     },
     LearningPath {
-        title: "I have an interview",
-        outcome: "replicas, quorums, transactions and load, each with a run that proves it",
+        title: "Prepare for an interview",
+        outcome: "about replication, quorums, transactions and load, each demonstrated by a run",
         steps: &[
             "crash-three-copies",
             "quorum-strict",
@@ -177,7 +177,7 @@ const SYNONYMS: [(&str, &str); 17] = [
     ("failover election", "leader"),
     ("consensus paxos etcd", "raft"),
     ("cassandra dynamo", "quorum"),
-    ("partition split-brain", "cut"),
+    ("netsplit split-brain", "network-partition"),
     ("distributed", "commit"),
     ("2pc", "two-phase"),
     ("hotspot hot-spot celebrity", "hot"),
@@ -211,7 +211,7 @@ fn matches_term(text: &str, word: &str) -> bool {
 }
 
 /// Maximum duration in seconds, and its label.
-pub const DURATION_FILTERS: [(u32, &str); 2] = [(35, "Half a minute"), (60, "A minute")];
+pub const DURATION_FILTERS: [(u32, &str); 2] = [(35, "About 30 seconds"), (60, "Up to 1 minute")];
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GalleryFilter {
@@ -284,7 +284,7 @@ mod tests {
 
     #[test]
     fn header_is_parsed_from_source() {
-        let header = header("four-to-five").expect("it is there");
+        let header = header("four-to-five").expect("the scenario should exist");
         let text = source_of(header.name);
         assert_eq!(header.title, "Four shards become five");
         assert!(text.contains(header.title) && text.contains(header.summary));
@@ -296,10 +296,10 @@ mod tests {
     #[cfg(not(target_arch = "wasm32"))]
     fn embedded_sources_match_files() {
         for Header { name, .. } in HEADERS {
-            let labs = std::fs::read_dir("../../static/scenarios").expect("the gallery").flatten();
+            let labs = std::fs::read_dir("../../static/scenarios").expect("the gallery should be readable").flatten();
             let mut files = labs.map(|lab| lab.path().join(format!("{name}.lab")));
-            let file = files.find(|file| file.exists()).expect("a lab has the scenario");
-            assert_eq!(source_of(name), std::fs::read_to_string(file).expect("its file"));
+            let file = files.find(|file| file.exists()).expect("the scenario file should exist");
+            assert_eq!(source_of(name), std::fs::read_to_string(file).expect("the file should be readable"));
         }
     }
 
@@ -309,13 +309,13 @@ mod tests {
         assert_eq!(shown, HEADERS.len());
         assert!(HEADERS.iter().all(|header| source_of(header.name).contains(header.title)));
         for first in FEATURED {
-            assert!(header(first).is_some(), "{first} is not there");
+            assert!(header(first).is_some(), "featured scenario {first} does not exist");
         }
     }
 
     #[test]
     fn a_path_leads_from_each_scenario_to_the_next() {
-        let title = |name| header(name).expect("a scenario").title;
+        let title = |name| header(name).expect("the scenario should exist").title;
         let mut seen: Vec<&str> = Vec::new();
         for path in &LEARNING_PATHS {
             for pair in path.steps.windows(2) {
@@ -327,7 +327,7 @@ mod tests {
         let count = seen.len();
         seen.sort_unstable();
         seen.dedup();
-        assert_eq!(seen.len(), count, "a scenario stands on two paths");
+        assert_eq!(seen.len(), count, "a scenario is on two paths");
         assert_eq!(next_on_path("Something else"), None);
     }
 
@@ -365,7 +365,7 @@ mod tests {
         assert_eq!(levels.iter().sum::<usize>(), HEADERS.len());
         let short = DURATION_FILTERS
             .map(|it| found(GalleryFilter { seconds: Some(it.0), ..GalleryFilter::default() }));
-        assert!((15..HEADERS.len() / 2).contains(&short[0]), "{short:?} are short");
-        assert!(short[0] < short[1] && short[1] < HEADERS.len(), "{short:?} are short");
+        assert!((15..HEADERS.len() / 2).contains(&short[0]), "matches per duration filter: {short:?}");
+        assert!(short[0] < short[1] && short[1] < HEADERS.len(), "matches per duration filter: {short:?}");
     }
 }

@@ -5,35 +5,35 @@ use wasm_bindgen::JsCast;
 use web_sys::KeyboardEvent;
 
 use crate::panels::caption;
-use shardlab_ui::player::fact::{PowerState, Role};
+use shardlab_ui::player::session::{PowerState, Role};
 use shardlab_ui::player::{Player, SelectedItem};
 
 #[must_use]
 pub fn help_entries() -> Vec<(&'static str, &'static str)> {
     vec![
         ("Space", "Play or pause"),
-        (". ,", "One event on, one back"),
-        ("M", "To the next message"),
-        ("→ ←", "On and back by a hundredth; with Shift by a tenth"),
-        ("N P", "To the next or previous fault or note"),
-        ("< >", "To the previous or next step of the story"),
-        ("Home End", "To the start, to the end"),
+        (". ,", "Step one event forward or back"),
+        ("M", "Step to the next message"),
+        ("→ ←", "Seek by 1% of the run; with Shift, by 10%"),
+        ("N P", "Next or previous timeline marker"),
+        ("< >", "Previous or next caption"),
+        ("Home End", "Go to the start or end"),
         ("[ ]", "Slower, faster"),
-        ("1 … 9", "Choose a node"),
-        ("C", "Crash or restart the chosen node"),
-        ("X", "Cut the chosen node off"),
+        ("1 … 9", "Select a node"),
+        ("C", "Crash or restart the selected node"),
+        ("X", "Isolate the selected node"),
         ("H", "Heal the network"),
-        ("L", "Let the chosen node leave"),
-        ("Ctrl+Z Ctrl+Y", "Undo, redo the text"),
+        ("L", "Decommission the selected node"),
+        ("Ctrl+Z Ctrl+Y", "Undo or redo an edit"),
         ("B", "Fork this run"),
-        ("E", "Write in the script"),
+        ("E", "Focus the editor"),
         ("S", "Copy a link to this moment"),
-        ("Tab Enter", "Walk the stage, open the inspector"),
-        ("T", "The ring, or messages over time"),
-        ("V", "What the clients saw"),
-        ("R", "Results as charts"),
-        ("Esc", "Deselect, close, cancel a jump"),
-        ("?", "These keys"),
+        ("Tab Enter", "Move the focus on the stage; inspect the focused item"),
+        ("T", "Toggle the message diagram"),
+        ("V", "Toggle the client history"),
+        ("R", "Toggle the results"),
+        ("Esc", "Deselect, close, or cancel a seek"),
+        ("?", "Show keyboard shortcuts"),
     ]
 }
 
@@ -108,7 +108,7 @@ pub fn handle_key(player: Player, event: &KeyboardEvent) -> Option<PageCommand> 
         "n" | "N" => jump_to_marker(player, now, true),
         "p" | "P" => jump_to_marker(player, now, false),
         "c" | "C" => toggle_crash(player),
-        "x" | "X" => act_on_selected(player, |name| format!("cut {name}")),
+        "x" | "X" => act_on_selected(player, |name| format!("partition {name}")),
         "l" | "L" => act_on_selected(player, |name| format!("leave {name}")),
         "h" | "H" => player.inject("heal"),
         "b" | "B" => player.fork(),

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use shardlab_ui::player::{Player, fact::MarkerView};
+use shardlab_ui::player::{Player, session::MarkerView};
 use shardlab_ui::widgets::button::Button;
 
 #[component]
@@ -42,12 +42,12 @@ pub fn step(player: Player, forward: bool) -> bool {
 }
 
 #[component]
-pub fn Steps(
+pub fn CaptionSteps(
     player: Player,
     hidden: RwSignal<bool>,
     /// Called after the user chooses "Edit from here".
     #[prop(into)]
-    on_taken: Callback<()>,
+    on_edit_from_here: Callback<()>,
 ) -> impl IntoView {
     let all = Memo::new(move |_| player.lanes.with(|lanes| caption_times(&lanes.captions)));
     let done = Memo::new(move |_| {
@@ -65,10 +65,10 @@ pub fn Steps(
     let take_over = move |()| {
         player.pause();
         player.drop_future_statements();
-        on_taken.run(());
+        on_edit_from_here.run(());
     };
     let toggle_label = Memo::new(move |_| {
-        if hidden.get() { "Show the words" } else { "Hide the words" }.to_owned()
+        if hidden.get() { "Show captions" } else { "Hide captions" }.to_owned()
     });
     let at_end = Memo::new(move |_| done.get() == count() && ended.get());
     let at_start = Memo::new(move |_| {
@@ -77,14 +77,14 @@ pub fn Steps(
     });
     view! {
         <Show when=move || all.with(|all| !all.is_empty())>
-            <div class="steps" role="group" aria-label="Steps of the story" data-role="steps">
-                <Button label="Previous step" icon="back" bare=true class="plain small" key="<" role_name="step-previous"
+            <div class="steps" role="group" aria-label="Caption steps" data-role="steps">
+                <Button label="Previous step" icon="back" icon_only=true class="plain small" shortcut="<" data_role="step-previous"
                     disabled=at_start on_press=move |()| { step(player, false); } />
                 <span class="steps-place" data-role="steps-place" class:quiet=move || hidden.get()>{position}</span>
-                <Button label="Next step" icon="next" bare=true class="plain small" key=">" role_name="step-next"
+                <Button label="Next step" icon="next" icon_only=true class="plain small" shortcut=">" data_role="step-next"
                     disabled=at_end on_press=move |()| { step(player, true); } />
-                <Button label="Edit from here" icon="branch" class="plain small" role_name="take-over" on_press=take_over />
-                <Button label=toggle_label class="plain small" role_name="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
+                <Button label="Edit from here" icon="branch" class="plain small" data_role="take-over" on_press=take_over />
+                <Button label=toggle_label class="plain small" data_role="hide-steps" on_press=move |()| hidden.update(|hidden| *hidden = !*hidden) />
             </div>
         </Show>
     }

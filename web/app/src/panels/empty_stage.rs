@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use crate::panels::reference::add_line;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::widgets::button::Button;
 
 #[component]
@@ -15,7 +15,7 @@ pub fn EmptyStage(player: Player) -> impl IntoView {
     view! {
         <Show when=move || empty.get()>
             <div class="stage-blank" data-role="blank">
-                <p>"Nothing runs yet: the text has no cluster. Begin with a line such as"</p>
+                <p>"The scenario defines no cluster. Start with one of these lines:"</p>
                 <div class="button-row">
                     {player.labs.views.iter().map(|lab_ui| lab_ui.starter_line).map(|line| view! { <Button label=line class="small mono" on_press=move |()| add_line(player, line) /> }).collect_view()}
                 </div>

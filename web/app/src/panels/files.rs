@@ -11,8 +11,8 @@ use web_sys::{File, HtmlInputElement};
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::key_source::lacks_column;
-use shardlab_ui::player::fact::{Edit, MAX_FILE_KEYS, Session, csv};
+use shardlab_ui::player::session::key_source::lacks_column;
+use shardlab_ui::player::session::{Edit, MAX_FILE_KEYS, Session, csv};
 use shardlab_ui::widgets::button::Button;
 use shardlab_ui::widgets::notice::{Notice, NoticeLevel};
 
@@ -69,23 +69,23 @@ impl KeyImport {
         if file.size() == 0.0 {
             return self.report(
                 NoticeLevel::Error,
-                format!("{} is empty: there is nothing to place.", file.name()),
+                format!("{} is empty.", file.name()),
             );
         }
         spawn_local(async move {
             let Some(first) = read_chunk(&file, 0.0, 65_536.0).await else {
                 return self.report(
                     NoticeLevel::Error,
-                    format!("{} cannot be read by this browser.", file.name()),
+                    format!("Could not read {}.", file.name()),
                 );
             };
             if self.file.is_disposed() {
                 return;
             }
-            if first.iter().take(4_096).filter(|byte| **byte == 0).count() > 8 {
+            if looks_binary(&first) {
                 return self.report(
                     NoticeLevel::Error,
-                    format!("{} is no text: save it as CSV or plain text, in UTF-8.", file.name()),
+                    format!("{} is not a text file. Save it as UTF-8 CSV or plain text.", file.name()),
                 );
             }
             let columns = csv::headers(&first);
@@ -121,7 +121,7 @@ impl KeyImport {
                 let Some(chunk) = read_chunk(&file, at, at + CHUNK_BYTES).await else {
                     return self.report(
                         NoticeLevel::Error,
-                        format!("{name} stopped being readable at {}.", unit::bytes(at)),
+                        format!("Could not read {name} beyond {}.", unit::bytes(at)),
                     );
                 };
                 // The panel was closed or another file was selected.
@@ -146,7 +146,7 @@ impl KeyImport {
                     return self.report(
                         NoticeLevel::Error,
                         format!(
-                            "{name} has a cell of more than {}: a quotation mark may be missing.",
+                            "{name} has a field larger than {}; a closing quote may be missing.",
                             unit::bytes(CHUNK_BYTES)
                         ),
                     );
@@ -165,7 +165,8 @@ impl KeyImport {
                 );
             }
             let mut text = format!(
-                "{} keys of {name} stay in this browser; a link to this run names the file but does not carry it.",
+                "Imported {} keys from {name}. They stay in this browser; shared links contain \
+                 only the file name.",
                 unit::with_commas(count as u64)
             );
             if non_utf8 > 0 {
@@ -177,12 +178,13 @@ impl KeyImport {
             let multiline_row = column.as_ref().and_then(csv::ColumnReader::first_multiline_row);
             if let Some(row) = multiline_row {
                 text = format!(
-                    "A cell in row {row} has several lines: if that is not meant, a quotation mark is missing, and keys with it. {text}"
+                    "A field in row {row} spans several lines. If this is unintended, a closing \
+                     quote is missing and some keys were skipped. {text}"
                 );
             }
             if count == MAX_FILE_KEYS {
                 text = format!(
-                    "{text} There are more; the first {} are used.",
+                    "{text} Only the first {} keys are used.",
                     unit::with_commas(count as u64)
                 );
             }
@@ -215,6 +217,14 @@ fn attach_file(player: Player, name: &str, bytes: &[u8]) {
     player.request_frames();
 }
 
+/// Whether the start of a file has too many NUL bytes to be UTF-8 text.
+#[must_use]
+pub fn looks_binary(bytes: &[u8]) -> bool {
+    const PREFIX_BYTES: usize = 4_096;
+    const MAX_NUL_BYTES: usize = 8;
+    bytes.iter().take(PREFIX_BYTES).filter(|byte| **byte == 0).count() > MAX_NUL_BYTES
+}
+
 /// Reads the byte range `from..to`, clamped to the file size.
 pub async fn read_chunk(file: &File, from: f64, to: f64) -> Option<Vec<u8>> {
     let blob = file.slice_with_f64_and_f64(from, to.min(file.size())).ok()?;
@@ -237,7 +247,7 @@ async fn store_file(name: &str, bytes: &[u8]) {
 }
 
 #[component]
-fn FileField(intake: KeyImport, label: &'static str) -> impl IntoView {
+fn FileField(import: KeyImport, label: &'static str) -> impl IntoView {
     view! {
         <label class="button small">
             {label}
@@ -245,7 +255,7 @@ fn FileField(intake: KeyImport, label: &'static str) -> impl IntoView {
                 on:change=move |event: Event| {
                     let input = event_target::<HtmlInputElement>(&event);
                     if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                        intake.open_file(file);
+                        import.open_file(file);
                     }
                     input.set_value("");
                 } />
@@ -255,14 +265,14 @@ fn FileField(intake: KeyImport, label: &'static str) -> impl IntoView {
 
 /// Read progress and the column picker.
 #[component]
-fn ReadProgress(intake: KeyImport) -> impl IntoView {
+fn ReadProgress(import: KeyImport) -> impl IntoView {
     view! {
-        <p role="status" data-role="reading">{move || intake.status.get()}</p>
-        <Show when=move || intake.status.with(|status| !status.is_empty())>
-            <div class="button-row"><Button label="Stop reading" class="small" role_name="stop-reading" on_press=move |()| { intake.stop(); } /></div>
+        <p role="status" data-role="reading">{move || import.status.get()}</p>
+        <Show when=move || import.status.with(|status| !status.is_empty())>
+            <div class="Cancel"><Button label="Stop reading" class="small" data_role="stop-reading" on_press=move |()| { import.stop(); } /></div>
         </Show>
         {move || {
-            let columns = intake.columns.get();
+            let columns = import.columns.get();
             (!columns.is_empty()).then(|| view! {
                 <p>"Which column has the keys?"</p>
                 <div class="button-row" data-role="columns">
@@ -271,9 +281,9 @@ fn ReadProgress(intake: KeyImport) -> impl IntoView {
                         let by_name = !name.is_empty() && name.parse::<usize>().is_err() && !name.contains('"');
                         let selector = if by_name { name.clone() } else { (at + 1).to_string() };
                         let label = if by_name { name } else { format!("Column {}", at + 1) };
-                        let (file, own) = (intake.file.get_value().map(|it| it.name()).unwrap_or_default(), selector.clone());
-                        let pressed = intake.player.watch_text(move |session| session.requested_column(&file).as_ref() == Some(&own));
-                        view! { <Button label=label class="small" pressed=pressed on_press=move |()| intake.read_column(selector.clone()) /> }
+                        let (file, own) = (import.file.get_value().map(|it| it.name()).unwrap_or_default(), selector.clone());
+                        let pressed = import.player.watch_text(move |session| session.requested_column(&file).as_ref() == Some(&own));
+                        view! { <Button label=label class="small" pressed=pressed on_press=move |()| import.read_column(selector.clone()) /> }
                     }).collect_view()}
                 </div>
             })
@@ -283,36 +293,36 @@ fn ReadProgress(intake: KeyImport) -> impl IntoView {
 
 #[component]
 pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
-    let intake = KeyImport::new(player, notice);
+    let import = KeyImport::new(player, notice);
     let list = NodeRef::<html::Textarea>::new();
     let submit = move |()| {
         let Some(field) = list.get_untracked() else { return };
         let text = field.value();
         let keys: Vec<&str> = text.lines().map(str::trim).filter(|key| !key.is_empty()).collect();
-        let length = |key: &&str| Some(shardlab_ui::player::fact::quoted(key)?.len() + 1);
+        let length = |key: &&str| Some(shardlab_ui::player::session::quoted(key)?.len() + 1);
         let Some(length) = keys.iter().map(length).sum::<Option<usize>>() else {
             let text =
-                "A key with a quotation mark cannot stand in the text: give the list as a file.";
-            return intake.report(NoticeLevel::Error, text.to_owned());
+                "Pasted keys cannot contain quotation marks. Import them from a file instead.";
+            return import.report(NoticeLevel::Error, text.to_owned());
         };
         if keys.is_empty() {
-            intake.report(
+            import.report(
                 NoticeLevel::Error,
-                "The list is empty: write or paste one key a line.".to_owned(),
+                "The list is empty. Enter one key per line.".to_owned(),
             );
         } else if length > MAX_PASTED_BYTES {
-            intake.report(
+            import.report(
                 NoticeLevel::Error,
                 format!(
-                    "The list has {} keys, too many for a link: give it as a file.",
+                    "{} keys are too many for a link. Import them from a file instead.",
                     unit::with_commas(keys.len() as u64)
                 ),
             );
         } else {
             player.rewrite(&Edit::LoadKeys(&keys));
-            intake.report(
+            import.report(
                 NoticeLevel::Success,
-                format!("{} keys stand in the text now.", unit::with_commas(keys.len() as u64)),
+                format!("Added {} keys to the scenario.", unit::with_commas(keys.len() as u64)),
             );
         }
     };
@@ -323,18 +333,19 @@ pub fn KeyImportPanel(player: Player, notice: RwSignal<Option<Notice>>) -> impl 
                 event.prevent_default();
                 let files = event.data_transfer().and_then(|data| data.files());
                 if let Some(file) = files.and_then(|files| files.get(0)) {
-                    intake.open_file(file);
+                    import.open_file(file);
                 }
             }
         >
-            <p class="quiet">"A file of keys is read here and kept by this browser alone; nothing is sent. Choose it, or drop it on these words."</p>
-            <div class="button-row"><FileField intake=intake label="Choose a file" /></div>
-            <ReadProgress intake=intake />
+            <p class="quiet">"Choose a file of keys or drop it here. It is stored in your \
+             browser and never uploaded."</p>
+            <div class="button-row"><FileField import=import label="Choose a file" /></div>
+            <ReadProgress import=import />
             <label class="where-field">
-                "Or a list, one key a line"
+                "Or paste keys, one per line"
                 <textarea class="field pasted" rows="4" spellcheck="false" data-role="pasted" node_ref=list></textarea>
             </label>
-            <div class="button-row"><Button label="Place these keys" class="small" role_name="place-these" on_press=submit /></div>
+            <div class="button-row"><Button label="Place these keys" class="small" data_role="place-these" on_press=submit /></div>
         </div>
     }
 }
@@ -351,11 +362,11 @@ fn missing_reason(session: &Session, name: &str) -> String {
     match session.requested_column(name).filter(|_| is_there) {
         Some(column) => {
             format!(
-                "The column {column} of {name} has not been read so far: choose the file again."
+                "Column {column} of {name} has not been imported. Choose the file again."
             )
         }
         None => format!(
-            "This run reads its keys from {name}, a file that the link names and does not carry."
+            "This scenario loads keys from {name}, which is not included in the link."
         ),
     }
 }
@@ -363,7 +374,7 @@ fn missing_reason(session: &Session, name: &str) -> String {
 /// Asks for a file that the scenario needs.
 #[component]
 pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> impl IntoView {
-    let intake = KeyImport::new(player, notice);
+    let import = KeyImport::new(player, notice);
     let missing = Memo::new(move |_| {
         player.revision.track();
         player.read(missing)
@@ -373,7 +384,7 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
         for name in missing.get() {
             let table = TABLE.with_borrow(Clone::clone).filter(|file| file.name() == name);
             if let Some(table) = table {
-                intake.open_file(table);
+                import.open_file(table);
                 continue;
             }
             spawn_local(async move {
@@ -389,8 +400,8 @@ pub fn MissingFilePrompt(player: Player, notice: RwSignal<Option<Notice>>) -> im
         {move || missing.get().first().cloned().map(|name| view! {
             <div class="missing" role="alert" data-role="missing-file">
                 <p>{player.read(|session| missing_reason(session, &name))}</p>
-                <FileField intake=intake label="Choose the file" />
-                <ReadProgress intake=intake />
+                <FileField import=import label="Choose the file" />
+                <ReadProgress import=import />
             </div>
         })}
     }

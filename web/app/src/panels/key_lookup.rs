@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use web_sys::Event;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::KeyLookupView;
+use shardlab_ui::player::session::KeyLookupView;
 
 #[component]
 pub fn KeyLookup(player: Player) -> impl IntoView {
@@ -36,7 +36,7 @@ fn lookup_section(lookup: KeyLookupView) -> impl IntoView {
             <dl class="rows">
                 {lookup.steps.into_iter().map(|(label, value)| row(label.to_owned(), value)).collect_view()}
                 {(is_cluster && !lookup.owner.is_empty()).then(|| view! { <div><dt>"owner"</dt><dd><strong>{lookup.owner.clone()}</strong></dd></div> })}
-                {(!lookup.replicas.is_empty()).then(|| row("copies would go to".to_owned(), lookup.replicas.join(", ")))}
+                {(!lookup.replicas.is_empty()).then(|| row("replicas".to_owned(), lookup.replicas.join(", ")))}
             </dl>
         </section>
     }

@@ -1,11 +1,12 @@
-//! The fault mix selector. Selecting a mix edits the scenario, so it can be undone and shared.
+//! Selects a fault mix: a preset for the nemesis, which injects random faults. The selection edits
+//! the scenario, so it can be undone and shared.
 
 use leptos::prelude::*;
 use serde::Serialize;
 
 use shardlab_layout::mix::{FAULT_MIXES, fault_keywords};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{Edit, Session};
+use shardlab_ui::player::session::{Edit, Session};
 
 /// Option value for a `nemesis` line that matches no preset.
 const CUSTOM_MIX: &str = "own";
@@ -53,14 +54,15 @@ pub fn Nemesis(player: Player) -> impl IntoView {
     };
     let description = move || {
         if !targets.get().machines {
-            return "Nothing runs here that could be troubled: this text has no machines."
+            return "This scenario has no simulated nodes to inject faults into."
                 .to_owned();
         }
         let current = current.get();
         match current.parse::<usize>().ok().and_then(|at| FAULT_MIXES.get(at)) {
             Some(mix) => mix.description.to_owned(),
-            None if current == CUSTOM_MIX => "The nemesis of the text is a mix of its own.".to_owned(),
-            None => "A mix becomes a line of the text. The seed draws when and whom it hits; undo takes it back.".to_owned(),
+            None if current == CUSTOM_MIX => "The scenario defines a custom fault mix.".to_owned(),
+            None => "Selecting a mix adds a nemesis statement, which you can undo. The seed \
+             determines the time and target of each fault.".to_owned(),
         }
     };
     view! {
@@ -83,8 +85,8 @@ pub fn Nemesis(player: Player) -> impl IntoView {
                         };
                         let mixes = FAULT_MIXES.iter().enumerate();
                         let mixes = mixes.map(|(at, mix)| option(at.to_string(), mix.name, mix.replicated_only && !grouped));
-                        let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "As written", false));
-                        let none = option(String::new(), "Only what is written", false);
+                        let custom = (current == CUSTOM_MIX).then(|| option(CUSTOM_MIX.to_owned(), "Custom", false));
+                        let none = option(String::new(), "Scripted faults only", false);
                         std::iter::once(none).chain(mixes).chain(custom).collect_view()
                     }}
                 </select>

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use web_sys::Event;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{ReferenceEntry, ReferenceSection, search_reference, with_line};
+use shardlab_ui::player::session::{ReferenceEntry, ReferenceSection, search_reference, with_line};
 
 /// Appends a line to the scenario.
 pub fn add_line(player: Player, line: &str) {
@@ -47,7 +47,7 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
     };
     view! {
         <div class="book" data-role="book">
-            <input class="field" type="search" data-role="book-find" aria-label="Find a word" placeholder="Find a word: crash, p99, lease …"
+            <input class="field" type="search" data-role="book-find" aria-label="Search keywords" placeholder="Search keywords: crash, p99, lease …"
                 spellcheck="false" autocomplete="off"
                 prop:value=move || query.get()
                 on:input=move |event: Event| query.set(event_target_value(&event)) />
@@ -55,7 +55,7 @@ pub fn LanguageReference(player: Player) -> impl IntoView {
             {move || {
                 let chapters = found.get();
                 if chapters.is_empty() {
-                    return Either::Left(view! { <p class="quiet">{format!("No word of the language speaks of “{}”.", query.get().trim())}</p> });
+                    return Either::Left(view! { <p class="quiet">{format!("No keywords match “{}”.", query.get().trim())}</p> });
                 }
                 Either::Right(chapters.into_iter().map(chapter).collect_view())
             }}

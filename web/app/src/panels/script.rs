@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::MAX_SOURCE_BYTES;
+use shardlab_ui::player::session::MAX_SOURCE_BYTES;
 use shardlab_ui::widgets::editor::{CompletionItem, Editor, EditorDiagnostic, HighlightSpan};
 
 #[component]
@@ -60,11 +60,11 @@ pub fn Script(player: Player) -> impl IntoView {
     view! {
         <Editor
             text=player.text
-            stretches=highlights
-            problems=diagnostics
-            offers=completions
-            current=current
-            most=MAX_SOURCE_BYTES
+            compute_highlights=highlights
+            diagnostics=diagnostics
+            compute_completions=completions
+            current_line=current
+            max_bytes=MAX_SOURCE_BYTES
             on_edit=move |text: String| player.edit(&text)
             on_undo=move |back: bool| if back { player.undo() } else { player.redo() }
         />

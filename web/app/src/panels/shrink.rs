@@ -47,7 +47,7 @@ impl Shrink {
     fn status(self) -> String {
         let (attempts, statements) = self.progress.get();
         let progress = format!(
-            "{} texts tried, {statements} statements left",
+            "{} candidates tried, {statements} statements left",
             unit::with_commas(attempts.into())
         );
         if self.worker.is_running() {
@@ -55,7 +55,7 @@ impl Shrink {
         } else if self.minimized.with(Option::is_none) {
             format!("Stopped: {progress}")
         } else if attempts <= 1 {
-            "This seed does not fail when its text runs alone, so there is nothing to shrink."
+            "The failure did not reproduce with this seed, so there is nothing to shrink."
                 .to_owned()
         } else {
             progress
@@ -71,14 +71,14 @@ pub fn ShrinkPanel(
 ) -> impl IntoView {
     view! {
         <Show when=move || shrink.seed.with(Option::is_some)>
-            <section class="shrink" data-role="shrink" aria-label="The shortest text that fails">
-                <h3>{move || format!("Seed {}, as short as it still fails", shrink.seed.get().unwrap_or_default())}</h3>
+            <section class="shrink" data-role="shrink" aria-label="Minimal failing scenario">
+                <h3>{move || format!("Minimal failing scenario for seed {}", shrink.seed.get().unwrap_or_default())}</h3>
                 <p><code>{move || format!("expect {}", shrink.expectation.get())}</code></p>
                 <WorkerBoundary worker=shrink.worker>
                     <div class="button-row">
                         <p role="status" data-role="shrink-progress">{move || shrink.status()}</p>
                         <Show when=move || shrink.worker.is_running()>
-                            <Button label="Stop" class="small" role_name="shrink-stop" on_press=move |()| shrink.worker.stop() />
+                            <Button label="Stop" class="small" data_role="shrink-stop" on_press=move |()| shrink.worker.stop() />
                         </Show>
                     </div>
                 </WorkerBoundary>
@@ -95,13 +95,13 @@ fn Minimized(scenario: String) -> impl IntoView {
     let source = scenario.clone();
     let copy = move |()| {
         let copied = export::copy_to_clipboard(&source);
-        copy_status.set(if copied { "Copied." } else { "This browser lets no page copy." });
+        copy_status.set(if copied { "Copied." } else { "The browser blocked copying." });
     };
     view! {
-        <pre class="shrunk" data-role="shrunk" tabindex="0" role="region" aria-label="Text">{scenario}</pre>
+        <pre class="shrunk" data-role="shrunk" tabindex="0" role="region" aria-label="Scenario">{scenario}</pre>
         <div class="button-row">
             <a class="button small" data-role="shrink-open" href=link>"Open in the lab"</a>
-            <Button label="Copy" class="small" role_name="shrink-copy" on_press=copy />
+            <Button label="Copy" class="small" data_role="shrink-copy" on_press=copy />
             <span role="status">{copy_status}</span>
         </div>
     }

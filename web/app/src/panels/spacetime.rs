@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::{TimeScale, ticks};
 use shardlab_layout::trace::{MessageSegment, lifeline_y, message_segment};
-use shardlab_ui::player::fact::{
+use shardlab_ui::player::session::{
     EventCategory, NodeId, Role, Session, Snapshot, Time, TimelineLane,
 };
 use shardlab_ui::player::{Player, SelectedItem};
@@ -22,10 +22,12 @@ const AXIS_HEIGHT: f64 = 26.0;
 #[derive(Clone, Debug, PartialEq)]
 struct MessageArrow {
     seq: u32,
+    /// Send time in microseconds, and the sender.
     from: (u64, NodeId),
+    /// Arrival time in microseconds, and the receiver.
     to: (u64, NodeId),
     lost: bool,
-    form: &'static str,
+    color_class: &'static str,
     text: String,
 }
 
@@ -73,7 +75,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
     let mut messages: Vec<MessageArrow> = Vec::new();
     for event in events.iter().rev().filter(|event| event.lane == TimelineLane::Network) {
         let Some(sent) = event.cause.and_then(by_seq) else { continue };
-        let EventCategory::Sent(form) = sent.category else { continue };
+        let EventCategory::Sent(class) = sent.category else { continue };
         if sent.node == event.node || !has_lifeline(sent.node) || !has_lifeline(event.node) {
             continue;
         }
@@ -83,7 +85,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
             from: (sent.at.0, sent.node),
             to: (event.at.0, event.node),
             lost,
-            form: form.color_group().name(),
+            color_class: class.color_group().name(),
             text: sent.text.clone(),
         });
         if messages.len() >= MAX_MESSAGES {
@@ -99,7 +101,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
                 from: (flight.sent_at.0, flight.from),
                 to: (flight.due.0, flight.to),
                 lost: false,
-                form: flight.class.color_group().name(),
+                color_class: flight.class.color_group().name(),
                 text: flight.text.clone(),
             });
         }
@@ -121,7 +123,7 @@ fn build_diagram(session: &Session, snapshot: &Snapshot) -> Diagram {
         .collect();
     let start = start.min(now.saturating_sub(1_000));
     // Trim trailing idle time, which would squeeze the messages into a corner.
-    let last = messages.iter().map(|it| it.to.0).chain(dots.iter().map(|it| it.at)).max();
+    let last = messages.iter().map(|it| it.to.0).chain(dots.iter().map(|dot| dot.at)).max();
     let upto = last.map_or(now, |last| now.min(start + last.saturating_sub(start) / 4 * 5));
     // Leave a margin for in-flight messages.
     Diagram { lifelines, messages, dots, start, end: upto + (upto - start) / 12 + 100 }
@@ -171,9 +173,9 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
     };
     view! {
         <div class="spacetime" node_ref=node data-role="spacetime" tabindex="0" role="application"
-            aria-label="Messages. Up and down choose one." on:keydown=on_keydown>
+            aria-label="Messages. Use the up and down arrows to select one." on:keydown=on_keydown>
             <p class="spacetime-keys" role="status">
-                {move || diagram.with(selected_message).map_or_else(|| "↑ ↓ choose a message".to_owned(), |it| it.text)}
+                {move || diagram.with(selected_message).map_or_else(|| "↑ ↓ select a message".to_owned(), |it| it.text)}
             </p>
             <svg
                 width=move || format_px(size.get().0)
@@ -226,7 +228,7 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
                                     if message.lost { lifeline_y(0, diagram.lifelines.len(), height()) } else { 0.0 },
                                 );
                                 let selected = player.is_selected(&SelectedItem::Event(message.seq));
-                                view! { <Line line=line form=message.form lost=message.lost selected=selected text=message.text.clone() seq=message.seq player=player /> }
+                                view! { <MessageLine line=line color_class=message.color_class lost=message.lost selected=selected text=message.text.clone() seq=message.seq player=player /> }
                             })
                             .collect_view()
                     })
@@ -265,9 +267,9 @@ pub fn SpaceTime(player: Player) -> impl IntoView {
 }
 
 #[component]
-fn Line(
+fn MessageLine(
     line: MessageSegment,
-    form: &'static str,
+    color_class: &'static str,
     lost: bool,
     selected: bool,
     text: String,
@@ -290,7 +292,7 @@ fn Line(
     );
     let shape = if lost { "M-4 -4L4 4M4 -4L-4 4" } else { "M-7 -3.5L0 0L-7 3.5" };
     let class = format!(
-        "passage {form}{}{}",
+        "passage {color_class}{}{}",
         if lost { " lost" } else { "" },
         if selected { " chosen" } else { "" }
     );

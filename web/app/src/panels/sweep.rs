@@ -12,8 +12,8 @@ use super::shrink::{Shrink, ShrinkPanel};
 use super::worker_boundary::WorkerBoundary;
 use shardlab_layout::seeds::{MAX_CELLS, SeedStatus, tally, visible_indices};
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::key_source::Files;
-use shardlab_ui::player::fact::{Session, with_seed};
+use shardlab_ui::player::session::key_source::Files;
+use shardlab_ui::player::session::{Session, with_seed};
 use shardlab_ui::player::{Player, encode_link};
 use shardlab_worker::shrink::ShrinkJob;
 use shardlab_worker::sweep::{SeedReport, SweepJob, SweepResponse};
@@ -102,19 +102,23 @@ fn outcome(report: &SeedReport) -> SeedStatus {
     }
 }
 
+/// A sentence describing the scenario error or truncation that left a run undecided.
+fn undecided_reason(report: &SeedReport) -> Option<String> {
+    report.error.as_deref().or(report.truncated.as_deref()).map(crate::sentence)
+}
+
 fn describe_seed(report: &SeedReport) -> String {
     let seed = report.seed;
     match outcome(report) {
         SeedStatus::Failed => format!("Seed {seed}: {}", report.failed.join("; ")),
         SeedStatus::Unknown => {
-            let reason =
-                report.error.as_deref().or(report.truncated.as_deref()).unwrap_or_default();
-            format!("Seed {seed}: {} not decided. {reason}", report.undecided)
+            let reason = undecided_reason(report).unwrap_or_default();
+            format!("Seed {seed}: {} undecided. {reason}", report.undecided)
         }
         SeedStatus::Untested => {
-            format!("Seed {seed}: not put to the test: {}", report.untested.join("; "))
+            format!("Seed {seed}: untested: {}", report.untested.join("; "))
         }
-        SeedStatus::Passed | SeedStatus::Pending => format!("Seed {seed}: all holds"),
+        SeedStatus::Passed | SeedStatus::Pending => format!("Seed {seed}: all expectations hold"),
     }
 }
 
@@ -131,7 +135,7 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
     };
     view! {
         <div class="sweep" data-role="sweep">
-            <p class="quiet">"The same text under many seeds: luck is part of every distributed system."</p>
+            <p class="quiet">"Run the scenario with many seeds to find failures that depend on timing."</p>
             <Nemesis player=player />
             <div class="button-row">
                 <label class="sweep-count">
@@ -155,7 +159,7 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
                     />
                 </label>
                 <button type="button" class="button small" data-role="sweep-start" on:click=start>
-                    {move || if sweep.worker.is_running() { "Cancel" } else { "Run them" }}
+                    {move || if sweep.worker.is_running() { "Cancel" } else { "Run" }}
                 </button>
             </div>
             <Show when=move || { sweep.total.get() > 0 }>
@@ -167,7 +171,7 @@ pub fn SweepPanel(player: Player) -> impl IntoView {
                 <p data-role="sweep-summary" role="status">{move || summary(sweep)}</p>
             </Show>
             <WorkerBoundary worker=sweep.worker />
-            <SeedMap sweep=sweep />
+            <SeedGrid sweep=sweep />
             <Failures sweep=sweep />
             <ShrinkPanel shrink=sweep.shrink />
         </div>
@@ -179,29 +183,27 @@ fn summary(sweep: Sweep) -> String {
         let count =
             |wanted: SeedStatus| seeds.iter().filter(|seed| outcome(seed) == wanted).count();
         let mut text = format!(
-            "{} of {} seeds, {} where something does not hold",
+            "{} of {} seeds, {} failed",
             unit::with_commas(seeds.len() as u64),
             unit::with_commas(sweep.total.get()),
             unit::with_commas(count(SeedStatus::Failed) as u64),
         );
         let untested = count(SeedStatus::Untested);
         if untested > 0 {
-            text.push_str(&format!(", {untested} that put some law to no test"));
+            text.push_str(&format!(", {untested} with untested invariants"));
         }
         let unknown = count(SeedStatus::Unknown);
         if unknown > 0 {
-            text.push_str(&format!(", {unknown} not decided"));
+            text.push_str(&format!(", {unknown} undecided"));
             let truncated = |seed: &&SeedReport| {
                 seed.truncated.is_some() && outcome(seed) == SeedStatus::Unknown
             };
             let truncated = seeds.iter().filter(truncated).count();
             if truncated > 0 {
-                text.push_str(&format!(" ({truncated} cut before their end)"));
+                text.push_str(&format!(" ({truncated} truncated)"));
             }
             let first = seeds.iter().find(|seed| outcome(seed) == SeedStatus::Unknown);
-            if let Some(reason) =
-                first.and_then(|seed| seed.error.as_ref().or(seed.truncated.as_ref()))
-            {
+            if let Some(reason) = first.and_then(undecided_reason) {
                 text.push_str(&format!(". {reason}"));
             }
         }
@@ -211,7 +213,7 @@ fn summary(sweep: Sweep) -> String {
 
 /// A cell per seed, with placeholders for pending seeds.
 #[component]
-fn SeedMap(sweep: Sweep) -> impl IntoView {
+fn SeedGrid(sweep: Sweep) -> impl IntoView {
     let cells = Memo::new(move |_| {
         let total = usize::try_from(sweep.total.get()).unwrap_or_default();
         sweep.seeds.with(|seeds| {
@@ -245,7 +247,7 @@ fn SeedMap(sweep: Sweep) -> impl IntoView {
         let hidden = run.saturating_sub(cells.with(Vec::len));
         (hidden > 0).then(|| {
             let text =
-                format!("{} more are counted and not drawn.", unit::with_commas(hidden as u64));
+                format!("{} more seeds are counted but not shown.", unit::with_commas(hidden as u64));
             view! { <p class="quiet" data-role="sweep-rest">{text}</p> }
         })
     };
@@ -266,11 +268,11 @@ fn SeedMap(sweep: Sweep) -> impl IntoView {
         {rest}
         <Show when=move || sweep.seeds.with(|seeds| !seeds.is_empty())>
             <p class="quiet seeds-legend" aria-hidden="true">
-                <span><span class="seed good"></span>"holds"</span>
-                <span><span class="seed fault">"×"</span>"does not"</span>
-                <span><span class="seed waiting">"?"</span>"not decided"</span>
-                <span><span class="seed waiting">"–"</span>"not put to the test"</span>
-                <span><span class="seed ahead"></span>"to come"</span>
+                <span><span class="seed good"></span>"passed"</span>
+                <span><span class="seed fault">"×"</span>"failed"</span>
+                <span><span class="seed waiting">"?"</span>"undecided"</span>
+                <span><span class="seed waiting">"–"</span>"untested"</span>
+                <span><span class="seed ahead"></span>"pending"</span>
             </p>
         </Show>
     }
@@ -354,9 +356,9 @@ fn Failures(sweep: Sweep) -> impl IntoView {
     };
     view! {
         <Show when=move || counts.with(|counts| !counts.is_empty())>
-            <ul class="tally" aria-label="What fails how often" data-role="sweep-tally">
+            <ul class="tally" aria-label="Failures per expectation" data-role="sweep-tally">
                 {move || counts.get().into_iter().map(|(words, count)| view! {
-                    <li><code>{words}</code>{format!(" fails in {}", unit::with_commas(count as u64))}</li>
+                    <li><code>{words}</code>{format!(" failing seeds: {}", unit::with_commas(count as u64))}</li>
                 }).collect_view()}
             </ul>
             <ul class="failing" aria-label="Failing seeds">

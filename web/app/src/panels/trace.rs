@@ -3,10 +3,13 @@
 use leptos::prelude::*;
 
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{Time, TimelineLane};
+use shardlab_ui::player::session::{Time, TimelineLane};
 use shardlab_ui::views::event::EventList;
 
 const MAX_LINES: u32 = 60;
+/// The trace is scanned backwards in batches, up to a limit that bounds the work per update.
+const BATCH_EVENTS: u32 = 200;
+const MAX_BATCHES: u32 = 12;
 
 /// The events up to the playhead, newest first.
 #[component]
@@ -21,8 +24,8 @@ pub fn Trace(player: Player) -> impl IntoView {
             let mut lines = Vec::new();
             let mut upper = end;
             let mut rounds = 0;
-            while upper > 0 && lines.len() < MAX_LINES as usize && rounds < 12 {
-                let lower = upper.saturating_sub(200);
+            while upper > 0 && lines.len() < MAX_LINES as usize && rounds < MAX_BATCHES {
+                let lower = upper.saturating_sub(BATCH_EVENTS);
                 let mut batch = session.events(lower, upper - lower);
                 batch.retain(|event| all || event.lane != TimelineLane::Network);
                 lines.extend(batch.into_iter().rev());
@@ -41,7 +44,7 @@ pub fn Trace(player: Player) -> impl IntoView {
                     prop:checked=move || verbose.get()
                     on:change=move |event| verbose.set(event_target_checked(&event))
                 />
-                "Messages, alarms and disks too"
+                "Include message, timer and disk events"
             </label>
             <EventList player=player events=lines />
             <Show when=move || lines.with(Vec::is_empty)>

@@ -3,7 +3,7 @@
 use leptos::prelude::*;
 
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::{Outcome, Time, Verdict, VerdictBasis};
+use shardlab_ui::player::session::{Outcome, Time, Verdict, VerdictBasis};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 
@@ -11,10 +11,10 @@ use shardlab_ui::widgets::button::Button;
 #[must_use]
 pub fn outcome_style(outcome: Outcome) -> (&'static str, &'static str, &'static str) {
     match outcome {
-        Outcome::Untested => ("waiting", "–", "not put to the test"),
-        Outcome::Undecided => ("waiting", "…", "not decided"),
+        Outcome::Untested => ("waiting", "–", "untested"),
+        Outcome::Undecided => ("waiting", "…", "undecided"),
         // An expected violation is not styled as a success.
-        Outcome::Caught => ("caught", "✗", "caught, as expected"),
+        Outcome::Caught => ("caught", "✗", "violated, as expected"),
         Outcome::Held => ("good", "✓", "holds"),
         Outcome::Failed => ("fault", "✗", "does not hold"),
     }
@@ -28,7 +28,7 @@ pub fn mask_unrevealed(verdict: Verdict, hidden_from: Option<Time>) -> Verdict {
         Some(_) => Verdict {
             holds: None,
             measured: String::new(),
-            reason: "It is decided later in the run.".to_owned(),
+            reason: "Decided later in the run.".to_owned(),
             short_reason: None,
             at: None,
             evidence: Vec::new(),
@@ -47,9 +47,9 @@ pub fn summary(verdicts: &[Verdict], truncated: bool) -> String {
     match verdicts.len() {
         0 => String::new(),
         all if untested > 0 && !has_undecided => {
-            format!("{passed} of {all} hold, {untested} not put to the test")
+            format!("{passed} of {all} hold, {untested} untested")
         }
-        all if has_undecided && truncated => format!("{passed} of {all} hold, the run was cut"),
+        all if has_undecided && truncated => format!("{passed} of {all} hold, run truncated"),
         _ if verdicts.iter().all(|verdict| verdict.holds.is_none()) => "not decided yet".to_owned(),
         all if has_undecided => format!("{passed} of {all} hold so far"),
         all => format!("{passed} of {all} hold"),
@@ -61,10 +61,10 @@ fn errors_notice(error_count: usize) -> Option<String> {
     match error_count {
         0 => None,
         1 => Some(
-            "One place of the text was not understood, so the verdicts leave it out.".to_owned(),
+            "The scenario has 1 error; the affected statement was not checked.".to_owned(),
         ),
         count => Some(format!(
-            "{count} places of the text were not understood, so the verdicts leave them out."
+            "The scenario has {count} errors; the affected statements were not checked."
         )),
     }
 }
@@ -96,8 +96,8 @@ pub fn Verdicts(player: Player) -> impl IntoView {
     });
     view! {
         <Show when=move || (all_hidden.get() || hidden_from.get().is_some()) && verdicts.with(|all| !all.is_empty())>
-            <Show when=move || all_hidden.get()><p class="quiet">"They come at the end of the story."</p></Show>
-            <div class="button-row"><Button label="Show them now" class="small" role_name="reveal" on_press=move |()| player.verdicts_revealed.set(true) /></div>
+            <Show when=move || all_hidden.get()><p class="quiet">"Verdicts are shown when playback ends."</p></Show>
+            <div class="button-row"><Button label="Show verdicts now" class="small" data_role="reveal" on_press=move |()| player.verdicts_revealed.set(true) /></div>
         </Show>
         {move || errors_notice(error_count.get()).map(|text| view! {
             <p class="verdict-mistakes" data-role="verdict-mistakes">{text}</p>
@@ -111,15 +111,15 @@ pub fn Verdicts(player: Player) -> impl IntoView {
                     .get()
                     .into_iter()
                     .filter(|_| !all_hidden.get())
-                    .map(|(verdict, untried)| view! {
-                        <VerdictRow player=player verdict=mask_unrevealed(verdict, hidden_from.get()) untried=untried />
+                    .map(|(verdict, untested_note)| view! {
+                        <VerdictRow player=player verdict=mask_unrevealed(verdict, hidden_from.get()) untested_note=untested_note />
                     })
                     .collect_view()
             }}
         </ul>
         <Show when=move || verdicts.with(Vec::is_empty)>
             <p class="quiet">
-                "This scenario expects nothing yet."
+                "This scenario has no expectations."
                 {move || claim.get().map(|claim| view! { " Add a line such as "<code>{claim}</code>"." })}
             </p>
         </Show>
@@ -130,13 +130,13 @@ pub fn Verdicts(player: Player) -> impl IntoView {
 fn untested_notice(parts: &[(&str, &str)]) -> Option<String> {
     let parts: Vec<String> =
         parts.iter().map(|(invariant, reason)| format!("{invariant} ({reason})")).collect();
-    (!parts.is_empty()).then(|| format!("Not put to the test: {}.", parts.join(", ")))
+    (!parts.is_empty()).then(|| format!("Untested: {}.", parts.join(", ")))
 }
 
 const MAX_INLINE_CHARS: usize = 8;
 
 #[component]
-fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> impl IntoView {
+fn VerdictRow(player: Player, verdict: Verdict, untested_note: Option<String>) -> impl IntoView {
     let (class, sign, text) = outcome_style(verdict.outcome());
     let passed = verdict.holds == Some(true);
     let label_class =
@@ -162,15 +162,15 @@ fn VerdictRow(player: Player, verdict: Verdict, untried: Option<String>) -> impl
                 <p class="verdict-text"><code>{verdict.text}</code><span class=label_class>{format!(" {text}")}</span></p>
                 {long.then(|| view! { <p class="verdict-measured">{verdict.measured.clone()}</p> })}
                 <p class="quiet">{reason}</p>
-                {passed.then_some(untried).flatten().map(|text| view! { <p class="quiet">{text}</p> })}
+                {passed.then_some(untested_note).flatten().map(|text| view! { <p class="quiet">{text}</p> })}
                 {(at.is_some() || evidence.is_some())
                     .then(|| {
                         view! {
                             <button type="button" class="link" on:click=jump_to>
                                 {match (at, evidence) {
-                                    (Some(at), Some(_)) => format!("Why? Decided at {}", unit::timestamp(at)),
+                                    (Some(at), Some(_)) => format!("Show evidence at {}", unit::timestamp(at)),
                                     (Some(at), None) => format!("Decided at {}", unit::timestamp(at)),
-                                    _ => "Why?".to_owned(),
+                                    _ => "Show evidence".to_owned(),
                                 }}
                             </button>
                         }

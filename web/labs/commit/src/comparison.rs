@@ -10,8 +10,8 @@ pub(super) const TRANSFERS: ComparisonSpec = ComparisonSpec {
         ("p99", "p99"),
         ("transfer-messages", "messages"),
         ("transfer-writes", "writes"),
-        ("lock-time", "locked"),
-        ("wrong-time", "time with a wrong total"),
+        ("lock-time", "lock time"),
+        ("inconsistent-time", "time inconsistent"),
     ],
     summarize,
     ..REQUEST_COMPARISON
@@ -19,7 +19,7 @@ pub(super) const TRANSFERS: ComparisonSpec = ComparisonSpec {
 
 /// Omits the latency ranking if the scenario is about something else, such as overselling.
 fn summarize(input: &SummaryInput<'_>) -> Option<String> {
-    let compares_protocols = input.expected.iter().any(|name| name == "wrong-time");
+    let compares_protocols = input.expected.iter().any(|name| name == "inconsistent-time");
     let has_other_finding =
         input.names.len() > 1 && (input.has_expectation_summary || input.has_expected_violation);
     (compares_protocols || !has_other_finding)
@@ -32,7 +32,7 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
     let value = |name: &str, index: usize| cell(name, index).map_or(0, |cell| cell.value);
     let shown =
         |name: &str, index: usize| cell(name, index).map_or("0", |cell| cell.formatted.as_str());
-    let is_consistent = |index: &usize| value("wrong-time", *index) == 0;
+    let is_consistent = |index: &usize| value("inconsistent-time", *index) == 0;
     let measured = || (0..names.len()).filter(|index| value("p99", *index) > 0);
     let fastest = measured().min_by_key(|index| value("p99", *index));
     let fastest_consistent =
@@ -40,12 +40,12 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
     let mut sentences = Vec::new();
     if let Some(index) = fastest_consistent {
         let among = if measured().all(|index| is_consistent(&index)) {
-            ""
+            " protocol"
         } else {
-            " whose accounts always add up"
+            " consistent protocol"
         };
         sentences.push(format!(
-            "The fastest{among} is {}: 99 % of the transfers within {}, at {} messages and {} writes each.",
+            "The fastest{among} is {}: p99 latency {}, with {} messages and {} writes per transfer.",
             names[index],
             shown("p99", index),
             shown("transfer-messages", index),
@@ -53,12 +53,12 @@ fn summarize_transfers(metrics: &[ComparedMetric], names: &[String]) -> String {
         ));
     }
     if let Some(index) = fastest.filter(|index| !is_consistent(index)) {
-        let why = if value("lock-time", index) == 0 { ", as it holds no locks" } else { "" };
+        let why = if value("lock-time", index) == 0 { " because it holds no locks" } else { "" };
         sentences.push(format!(
-            "Faster is {} with {}{why}; but for {} the accounts did not add up.",
+            "{} is faster (p99 {}){why}, but the total balance was inconsistent for {}.",
             names[index],
             shown("p99", index),
-            shown("wrong-time", index),
+            shown("inconsistent-time", index),
         ));
     }
     sentences.join(" ")
@@ -88,13 +88,14 @@ mod tests {
             metric("p99", [("20 ms", 20), ("9 ms", 9)]),
             metric("transfer-messages", [("8", 8), ("4", 4)]),
             metric("transfer-writes", [("5", 5), ("3", 3)]),
-            metric("wrong-time", [("0 ms", 0), ("2 s", 2)]),
+            metric("inconsistent-time", [("0 ms", 0), ("2 s", 2)]),
         ];
         let names = ["two-phase", "saga"].map(String::from);
         assert_eq!(
             summarize_transfers(&metrics, &names),
-            "The fastest whose accounts always add up is two-phase: 99 % of the transfers within 20 ms, at 8 messages \
-             and 5 writes each. Faster is saga with 9 ms, as it holds no locks; but for 2 s the accounts did not add up."
+            "The fastest consistent protocol is two-phase: p99 latency 20 ms, with 8 messages \
+             and 5 writes per transfer. saga is faster (p99 9 ms) because it holds no locks, \
+             but the total balance was inconsistent for 2 s."
         );
     }
 }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use shardlab_lab_commit::fact::BankView;
 use shardlab_lab_commit::timeline::{ParticipantLane, TransferStatus, TransferView};
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::Duration;
+use shardlab_ui::player::session::Duration;
 use shardlab_ui::views::display::short_name;
 
 const MAX_LISTED: usize = 5;
@@ -27,7 +27,7 @@ pub(crate) fn Transfers(bank: Memo<Option<BankView>>) -> impl IntoView {
         })
     };
     view! {
-        <ol class="sql-list" reversed=true aria-label="Transfers, the newest first" data-role="transfers-list">
+        <ol class="sql-list" reversed=true aria-label="Transfers, newest first" data-role="transfers-list">
             {move || {
                 let selected_index = selected_index();
                 transfers.with(|transfers| {
@@ -76,7 +76,7 @@ fn transfer_details(transfer: &TransferView) -> impl IntoView + use<> {
     let lanes = transfer.lanes.iter().map(|it| lane(it, transfer));
     view! {
         <p class="quiet" data-role="transfer-said">{text}</p>
-        <ul class="bank-lanes" aria-label="Shards of the transfer" data-role="transfer-lanes">{lanes.collect_view()}</ul>
+        <ul class="bank-lanes" aria-label="Participant shards" data-role="transfer-lanes">{lanes.collect_view()}</ul>
     }
 }
 

@@ -9,17 +9,17 @@ use shardlab_lab_commit::fact::{AccountView, BankNodeView, BankShardView, BankVi
 use shardlab_lab_commit::{Process, view_model};
 use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
-use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| view! { <BankPanel player cluster is_thumbnail /> }.into_any()),
     legend: &LEGEND,
     charts: |player| view! { <results::Charts player /> }.into_any(),
     time_series: &["latency", "throughput", "failed"],
-    run_until_suggestions: &["in-doubt", "prepared", "decided", "applied", "undone", "audited"],
+    run_until_suggestions: &["in-doubt", "prepared", "decided", "applied", "compensated", "audited"],
     has_live_metrics: true,
     comparison: Some(&comparison::TRANSFERS),
     starter_line: "transfers a: 3 shards, 12 accounts = 100, 4 clients, two-phase",
@@ -28,9 +28,9 @@ pub const UI: LabUi = LabUi {
 
 const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Request, "request"),
-    (MessageClass::Data, "a shard's part"),
-    (MessageClass::Accept, "yes"),
-    (MessageClass::Reject, "no, or abort"),
+    (MessageClass::Data, "shard operation"),
+    (MessageClass::Accept, "yes vote"),
+    (MessageClass::Reject, "no vote or abort"),
     (MessageClass::Control, "commit"),
 ];
 
@@ -38,17 +38,17 @@ const LEGEND: [(MessageClass, &str); 5] = [
 const MAX_ACCOUNT_TILES: usize = 24;
 
 #[component]
-fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
+fn BankPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let bank = player.watch(move |session| view_model::bank(session, cluster));
     view! {
         <section class="sheet transfers" data-sheet="transfers">
-            {move || bank.read().as_ref().map(|bank| overview(player, bank, small))}
-            {(!small).then(|| view! { <lanes::Transfers bank /> })}
+            {move || bank.read().as_ref().map(|bank| overview(player, bank, is_thumbnail))}
+            {(!is_thumbnail).then(|| view! { <lanes::Transfers bank /> })}
         </section>
     }
 }
 
-fn overview(player: Player, bank: &BankView, small: bool) -> impl IntoView + use<> {
+fn overview(player: Player, bank: &BankView, is_thumbnail: bool) -> impl IntoView + use<> {
     let title = match bank.name.as_str() {
         "" => bank.protocol.to_owned(),
         name if name == bank.protocol => name.to_owned(),
@@ -64,7 +64,7 @@ fn overview(player: Player, bank: &BankView, small: bool) -> impl IntoView + use
         () if accounts().any(|account| account.locked_for.is_some()) => "waiting",
         () => "good",
     };
-    // Single nodes share a row; a group has its own.
+    // Nodes without accounts, such as coordinators: two per row, or one row per replica group.
     let groups_per_row =
         if bank.control_groups.iter().any(|group| group.len() > 1) { 1 } else { 2 };
     let others = bank.control_groups.chunks(groups_per_row).map(|row| {
@@ -74,7 +74,7 @@ fn overview(player: Player, bank: &BankView, small: bool) -> impl IntoView + use
         let class = if is_right { "quiet" } else { "state fault" };
         view! { <p class=class data-role="audit">{label}</p> }
     });
-    let shards = bank.shards.iter().map(|it| shard_row(player, it, small));
+    let shards = bank.shards.iter().map(|it| shard_row(player, it, is_thumbnail));
     view! {
         <h3>{title}</h3>
         <p class=format!("state {class}") data-role="transfers-state">{bank.summary()}</p>
@@ -97,14 +97,14 @@ fn node_button(player: Player, node: &BankNodeView) -> impl IntoView + use<> {
     };
     view! {
         <button type="button" class="machine" class:off=!is_on data-role="bank-node" data-node=name.to_owned() on:click=choose>
-            <b>{short}</b>{(!is_on).then(|| view! { <small>"off"</small> })}
-            {node.is_leader.then(|| view! { <small class="leads">"leads"</small> })}
+            <b>{short}</b>{(!is_on).then(|| view! { <small>"down"</small> })}
+            {node.is_leader.then(|| view! { <small class="leads">"leader"</small> })}
         </button>
     }
 }
 
-fn shard_row(player: Player, shard: &BankShardView, small: bool) -> impl IntoView + use<> {
-    let collapsed = shard.accounts.len() > MAX_ACCOUNT_TILES || small;
+fn shard_row(player: Player, shard: &BankShardView, is_thumbnail: bool) -> impl IntoView + use<> {
+    let collapsed = shard.accounts.len() > MAX_ACCOUNT_TILES || is_thumbnail;
     let tiles = shard
         .accounts
         .iter()
@@ -115,11 +115,11 @@ fn shard_row(player: Player, shard: &BankShardView, small: bool) -> impl IntoVie
         view! { <small>{text}</small> }
     });
     let queued = (shard.queued > 0).then(|| {
-        let text = format!("{} in line", shard.queued);
+        let text = format!("{} queued", shard.queued);
         view! { <small>{text}</small> }
     });
     // An operator can force a heuristic decision on an in-doubt shard, which may break atomicity.
-    let is_in_doubt = !small && shard.accounts.iter().any(|it| it.in_doubt);
+    let is_in_doubt = !is_thumbnail && shard.accounts.iter().any(|it| it.in_doubt);
     let active_node =
         shard.nodes.iter().find(|it| it.is_leader || it.is_up && shard.nodes.len() == 1);
     let resolve_buttons = active_node.filter(|_| is_in_doubt).into_iter().flat_map(|node| {

@@ -20,9 +20,9 @@ fn imbalance_plot(banks: &[Imbalance]) -> Plot {
         }
     });
     Plot {
-        title: "How far the bank's total is off for a reader".to_owned(),
+        title: "Error in the total balance seen by a reader".to_owned(),
         x_axis: AxisSpec { title: "time", unit: "us", log: false },
-        y_axis: AxisSpec { title: "money", unit: "", log: false },
+        y_axis: AxisSpec { title: "imbalance", unit: "", log: false },
         lines: lines.collect(),
         ..Plot::default()
     }
@@ -70,7 +70,7 @@ fn latency_rows(costs: &[TransferCost]) -> Vec<[String; 4]> {
         costs.iter().map(|cost| row(&cost.name, cost.shards, cost.latencies.map(|time| time.0)));
     let published = SPANNER_LATENCIES
         .iter()
-        .map(|(shards, times)| row("Spanner's paper", (*shards, *shards), *times));
+        .map(|(shards, times)| row("Spanner (published)", (*shards, *shards), *times));
     measured.chain(published).collect()
 }
 
@@ -84,17 +84,18 @@ pub(crate) fn Charts(player: Player) -> impl IntoView {
     let latencies = Signal::derive(move || latency_rows(&costs.read()));
     view! {
         <Show when=move || !costs.read().is_empty()>
-            <Chart player plot timed=true />
+            <Chart player plot time_axis=true />
             <div data-role="transfer-prices">
-                <Table label="The price of a transfer" columns=["Protocol", "Shards, n", "Messages", "Forced writes"] rows=counts />
+                <Table label="Cost per transfer" columns=["Protocol", "Shards (n)", "Messages", "Forced writes"] rows=counts />
                 <p class="quiet">
-                    "In brackets: the cost without conflicts and faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
-                    "for two-phase commit with the coordinator at a shard; to let it forget, each shard confirms and writes once more."
+                    "In parentheses: the cost without conflicts or faults. Gray and Lamport count 3n − 3 messages and n + 1 writes "
+                    "for two-phase commit with the coordinator on a participant. Here each shard also logs and acknowledges the decision, so that the coordinator can discard it."
                 </p>
             </div>
             <div data-role="transfer-times">
                 <Table label="Latency by participants" columns=["Protocol", "Shards", "Mean", "p99"] rows=latencies />
-                <p class="quiet">"Spanner's rows are its table 4, measured on another network: only the growth can be compared."</p>
+                <p class="quiet">"The Spanner rows are from Table 4 of the Spanner paper (OSDI \
+                 2012). The network differs, so compare only the trend."</p>
             </div>
         </Show>
     }

@@ -6,7 +6,7 @@ use web_sys::Event;
 
 use shardlab_lab_ids::view_model;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{IdPart, IdReading, decode_id, moment_of};
+use shardlab_ui::player::session::{DecodedField, DecodedId, decode_id, format_timestamp};
 use shardlab_ui::widgets::button::Button;
 
 const EXAMPLES: [(&str, &str); 5] = [
@@ -31,7 +31,7 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
                 text.set(id.clone());
             }
         };
-        view! { <Button label=format!("The last of {name}") class="small" on_press=fill /> }
+        view! { <Button label=format!("Latest from {name}") class="small" on_press=fill /> }
     };
     let example_button = move |(name, id): (&'static str, &'static str)| {
         view! { <Button label=name class="small" on_press=move |()| text.set(id.to_owned()) /> }
@@ -39,13 +39,13 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
     view! {
         <div class="where" data-role="id-bench">
             <label class="where-field">
-                "An id: a whole number, a UUID or a ULID"
+                "ID (integer, UUID or ULID)"
                 <input class="field" type="text" data-role="id" spellcheck="false" autocomplete="off"
                     prop:value=move || text.get()
                     on:input=move |event: Event| text.set(event_target_value(&event)) />
             </label>
             <Show when=empty>
-                <div class="button-row" role="group" aria-label="Ids to try">
+                <div class="button-row" role="group" aria-label="Example IDs">
                     <For each=groups key=Clone::clone children=recent_button />
                     {EXAMPLES.into_iter().map(example_button).collect_view()}
                 </div>
@@ -59,16 +59,16 @@ pub fn IdDecoder(player: Player) -> impl IntoView {
 }
 
 /// One possible decoding of the ID, collapsed unless `open`.
-fn interpretation(decoded: &IdReading, open: bool) -> impl IntoView + use<> {
+fn interpretation(decoded: &DecodedId, open: bool) -> impl IntoView + use<> {
     let mut line = decoded.name.clone();
     if let Some(created_at) = decoded.timestamp {
-        line += &format!(", made {}", moment_of(created_at));
+        line += &format!(", created {}", format_timestamp(created_at));
     }
     if let Some(by) = decoded.node_id {
-        line += &format!(", by {by}");
+        line += &format!(", node {by}");
     }
     if !decoded.likely {
-        line += ", which is unlikely";
+        line += " (unlikely)";
     }
     let (id, total_bits) = (decoded.id, decoded.bits);
     view! {
@@ -77,6 +77,7 @@ fn interpretation(decoded: &IdReading, open: bool) -> impl IntoView + use<> {
             <ol class="bits" aria-hidden="true">
                 {decoded.parts.iter().enumerate().map(|(at, part)| view! {
                     <li class="bits-part" style=("flex-grow", part.bits.to_string()) style=("--hue", format!("var(--node-{})", at % 8 + 1))>
+                        // Omit the name if the field is too narrow for it.
                         <span>{if part.bits * 5 > part.name.len() as u32 * 2 { part.name } else { "" }}</span>
                     </li>
                 }).collect_view()}
@@ -94,7 +95,7 @@ fn interpretation(decoded: &IdReading, open: bool) -> impl IntoView + use<> {
 }
 
 /// Bit positions count from the most significant bit.
-fn bit_range(part: &IdPart) -> String {
+fn bit_range(part: &DecodedField) -> String {
     match part.bits {
         1 => format!(" bit {}", part.offset),
         bits => format!(" bits {} to {}", part.offset, part.offset + bits - 1),
@@ -102,7 +103,7 @@ fn bit_range(part: &IdPart) -> String {
 }
 
 /// Formats a field's bits in groups of eight.
-fn field_bits(part: &IdPart, id: u128, total_bits: u32) -> String {
+fn field_bits(part: &DecodedField, id: u128, total_bits: u32) -> String {
     let mut text = String::new();
     for at in part.offset..part.offset + part.bits {
         if at > part.offset && (at - part.offset).is_multiple_of(8) {
@@ -120,7 +121,7 @@ mod tests {
 
     #[test]
     fn formats_field_bits() {
-        let part = IdPart { name: "x", offset: 2, bits: 10, value: 0, description: String::new() };
+        let part = DecodedField { name: "x", offset: 2, bits: 10, value: 0, is_valid: true, description: String::new() };
         assert_eq!(field_bits(&part, 0b1101_0110_0101_1110, 16), "01011001 01");
         assert_eq!(bit_range(&part), " bits 2 to 11");
     }

@@ -9,16 +9,16 @@ use shardlab_layout::point::{format_fixed, format_px};
 use shardlab_layout::unit;
 use shardlab_ui::lab::{LabUi, Panel};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<ids::Process>,
-    sheet: Some(|player, cluster, small| {
-        view! { <Generators player=player cluster=cluster small=small /> }.into_any()
+    sheet: Some(|player, cluster, is_thumbnail| {
+        view! { <Generators player=player cluster=cluster is_thumbnail=is_thumbnail /> }.into_any()
     }),
     tool_panels: &[Panel {
         name: "ids",
-        title: "What is this id?",
+        title: "ID decoder",
         open: false,
         view: |player, _| view! { <decoder::IdDecoder player=player /> }.into_any(),
     }],
@@ -28,7 +28,7 @@ pub const UI: LabUi = LabUi {
 
 /// One group of ID generators: its counters, its index leaves and each node's latest ID.
 #[component]
-fn Generators(player: Player, cluster: usize, small: bool) -> impl IntoView {
+fn Generators(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let ids = player.watch(move |session| view_model::generators(session, cluster));
     let text_of = move |part: fn(&GeneratorsView) -> String| {
         move || ids.with(|ids| ids.as_ref().map(part).unwrap_or_default())
@@ -43,7 +43,7 @@ fn Generators(player: Player, cluster: usize, small: bool) -> impl IntoView {
             <svg class="leaves" viewBox="0 0 400 100" preserveAspectRatio="none" role="img" aria-label=text_of(index_summary)>
                 <path d=text_of(leaf_bars) />
             </svg>
-            {(!small)
+            {(!is_thumbnail)
                 .then(|| view! {
                     <p class="quiet">{text_of(index_summary)}</p>
                     {latest(last)}
@@ -53,6 +53,8 @@ fn Generators(player: Player, cluster: usize, small: bool) -> impl IntoView {
 }
 
 const MAX_LATEST_IDS: usize = 8;
+
+/// Lists (node name, latest ID) pairs.
 
 fn latest(last: Memo<Vec<(String, String)>>) -> impl IntoView {
     view! {
@@ -70,12 +72,12 @@ fn title(ids: &GeneratorsView) -> String {
 }
 
 fn counts(ids: &GeneratorsView) -> String {
-    let mut text = format!("{} ids", unit::with_commas(ids.generated));
+    let mut text = format!("{} IDs", unit::with_commas(ids.generated));
     for (count, word) in [
-        (ids.collisions, "made twice"),
+        (ids.collisions, "collisions"),
         (ids.out_of_order, "out of order"),
-        (ids.rejected, "refused"),
-        (ids.waits, "waited"),
+        (ids.rejected, "rejected"),
+        (ids.waits, "delayed"),
     ] {
         if count > 0 {
             text.push_str(&format!(", {} {word}", unit::with_commas(count)));
@@ -86,7 +88,7 @@ fn counts(ids: &GeneratorsView) -> String {
 
 fn index_summary(ids: &GeneratorsView) -> String {
     format!(
-        "{} leaves of {} entries, {} splits; a thousand new ids touch {} leaves",
+        "Index: {} leaf pages of {} entries, {} splits; 1,000 inserts touch {} leaves",
         unit::with_commas(ids.leaf_count),
         ids.page_capacity,
         unit::with_commas(ids.splits),
@@ -130,7 +132,7 @@ mod tests {
             leaves_touched: 11_000_000,
         };
         assert_eq!(leaf_bars(&ids), "M0 100v-100h172v100zM200 100v-50h172v50z");
-        assert_eq!(counts(&ids), "1,500 ids, 2 made twice");
+        assert_eq!(counts(&ids), "1,500 IDs, 2 collisions");
         assert_eq!(title(&ids), "a: ulid");
     }
 }

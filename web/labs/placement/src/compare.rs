@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use shardlab_lab_placement::views::{COLUMNS, all_strategies};
 use shardlab_ui::export;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{Edit, csv};
+use shardlab_ui::player::session::{Edit, csv};
 use shardlab_ui::views::chart::Tables;
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::compare::{CompareJob, CompareResponse, Row};
@@ -13,7 +13,20 @@ use shardlab_worker::{Attachments, Worker};
 
 /// Heading and tooltip of the column measured in wall-clock time.
 const LOOKUP_COLUMN: (&str, &str) =
-    ("lookup", "time to find a key's node, measured here with this browser's clock");
+    ("lookup", "wall-clock time to look up a key's node, measured in this browser");
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Column {
+    Name,
+    /// An index into `Row::values`.
+    Metric(usize),
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct SortOrder {
+    column: Column,
+    descending: bool,
+}
 
 #[derive(Clone, Copy)]
 struct Comparison {
@@ -24,8 +37,8 @@ struct Comparison {
     placed: RwSignal<u32>,
     /// The scenario and simulated time that the rows describe.
     measured_at: RwSignal<(String, u64)>,
-    /// The column to sort by, and whether the largest comes first.
-    sort: RwSignal<(usize, bool)>,
+    /// `None` keeps the scenario's order.
+    sort: RwSignal<Option<SortOrder>>,
     worker: Worker,
 }
 
@@ -37,7 +50,7 @@ impl Comparison {
             total: RwSignal::new(0),
             placed: RwSignal::new(0),
             measured_at: RwSignal::new((String::new(), 0)),
-            sort: RwSignal::new((usize::MAX, false)),
+            sort: RwSignal::new(None),
             worker: Worker::default(),
         }
     }
@@ -65,12 +78,12 @@ impl Comparison {
     }
 
     fn sorted(self) -> Vec<Row> {
-        let (column, descending) = self.sort.get();
         let mut rows = self.rows.get();
-        if column != usize::MAX {
+        if let Some(SortOrder { column, descending }) = self.sort.get() {
             rows.sort_by(|a, b| {
                 let (a, b) = if descending { (b, a) } else { (a, b) };
-                match (a.values.get(column), b.values.get(column)) {
+                let Column::Metric(index) = column else { return a.name.cmp(&b.name) };
+                match (a.values.get(index), b.values.get(index)) {
                     (Some(a), Some(b)) => a.total_cmp(b),
                     _ => a.name.cmp(&b.name),
                 }
@@ -124,12 +137,13 @@ pub fn Compare(player: Player) -> impl IntoView {
     });
     view! {
         <div class="compare" data-role="compare">
-            <p class="quiet">"Every placement of this run at this moment: balance, what a change would move, memory, and the time of a lookup."</p>
+            <p class="quiet">"Compares all placements at the current time: balance, keys moved \
+             by a membership change, memory and lookup time."</p>
             <div class="button-row">
-                <Button label=label class="small" role_name="compare-start" on_press=move |()| {
+                <Button label=label class="small" data_role="compare-start" on_press=move |()| {
                     if table.worker.is_running() { table.worker.stop() } else { table.start() }
                 } />
-                <Button label="Compare all strategies on these keys" class="small" role_name="compare-all" on_press=move |()| {
+                <Button label="Compare all strategies on these keys" class="small" data_role="compare-all" on_press=move |()| {
                     // Use the initial node count; later joins and leaves are already in the
                     // scenario.
                     let nodes = player.read(|session| {
@@ -154,9 +168,9 @@ pub fn Compare(player: Player) -> impl IntoView {
                     if let Some(error) = table.worker.error() {
                         error.to_string()
                     } else if table.worker.is_running() {
-                        if total == 0 { format!("Placing the keys in a worker: {} %", table.placed.get()) } else { format!("{done} of {total} measured") }
+                        if total == 0 { format!("Placing keys: {} %", table.placed.get()) } else { format!("{done} of {total} measured") }
                     } else if stale.get() {
-                        "The run has changed since: measure again.".to_owned()
+                        "The results are out of date. Measure again.".to_owned()
                     } else {
                         String::new()
                     }
@@ -167,8 +181,8 @@ pub fn Compare(player: Player) -> impl IntoView {
                     <div class="compare-scroll" tabindex="0" role="region" aria-label="Comparison of strategies">
                         <table class="metrics compare-table">
                             <thead><tr>
-                                {sortable_header(table, usize::MAX - 1, "placement", "its name in the text and its strategy")}
-                                {headings().into_iter().enumerate().map(|(at, (name, description))| sortable_header(table, at, name, description)).collect_view()}
+                                {sortable_header(table, Column::Name, "placement", "placement name and strategy")}
+                                {headings().into_iter().enumerate().map(|(index, (name, description))| sortable_header(table, Column::Metric(index), name, description)).collect_view()}
                             </tr></thead>
                             <tbody>
                                 {move || table.sorted().into_iter().map(row).collect_view()}
@@ -177,9 +191,9 @@ pub fn Compare(player: Player) -> impl IntoView {
                     </div>
                 </Tables>
                 <div class="button-row">
-                    <Button label="Export CSV" class="small" role_name="compare-csv"
+                    <Button label="Export CSV" class="small" data_role="compare-csv"
                         on_press=move |()| export::download_text("strategies.csv", "text/csv", &csv(&table.lines())) />
-                    <Button label="Export Markdown" class="small" role_name="compare-markdown"
+                    <Button label="Export Markdown" class="small" data_role="compare-markdown"
                         on_press=move |()| export::download_text("strategies.md", "text/markdown", &markdown(&table.lines())) />
                 </div>
             </Show>
@@ -189,18 +203,19 @@ pub fn Compare(player: Player) -> impl IntoView {
 
 fn sortable_header(
     table: Comparison,
-    column: usize,
+    column: Column,
     name: &'static str,
     description: &'static str,
 ) -> impl IntoView {
     let order = move || {
-        let (by, descending) = table.sort.get();
-        (by == column).then_some(if descending { "descending" } else { "ascending" })
+        let sort = table.sort.get().filter(|sort| sort.column == column)?;
+        Some(if sort.descending { "descending" } else { "ascending" })
     };
     view! {
         <th scope="col" aria-sort=order>
             <button type="button" title=description data-role="compare-sort" on:click=move |_| {
-                table.sort.update(|sort| *sort = (column, sort.0 == column && !sort.1));
+                let was_ascending = table.sort.get_untracked() == Some(SortOrder { column, descending: false });
+                table.sort.set(Some(SortOrder { column, descending: was_ascending }));
             }>{name}{move || match order() { Some("descending") => " ↓", Some(_) => " ↑", None => "" }}</button>
         </th>
     }

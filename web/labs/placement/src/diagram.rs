@@ -1,4 +1,7 @@
 //! Placement diagrams: hash ring, slot map, range bars and node bars.
+//!
+//! Nodes cycle through a small palette of hues. If a placement has too many nodes to draw
+//! individually, the shapes of each hue are merged into one SVG path.
 
 use leptos::either::{Either, EitherOf4};
 use leptos::prelude::*;
@@ -7,33 +10,36 @@ use shardlab_ui::cluster::pointer_position;
 use web_sys::{PointerEvent, WheelEvent};
 
 use super::geometry::{DiagramKind, Geometry, hue, index_of};
-use super::{StageState, svg_label};
+use super::{StageState, Touch, svg_label};
 use shardlab_lab_placement::view_model::{self, AnalysisView};
 use shardlab_layout::chord::Chord;
 use shardlab_layout::point::{Point, Rect, format_px, ring_angle};
-use shardlab_layout::{ring, survey as sheet, unit};
-use shardlab_ui::player::fact::NodeId;
+use shardlab_layout::{ring, survey as placement_layout, unit};
+use shardlab_ui::player::session::NodeId;
 
 /// Above this count, keys are drawn as a density plot.
 const MAX_KEY_DOTS: usize = 500;
 const MAX_FLOW_LABELS: usize = 5;
+const MERGED_RING_HUES: usize = 8;
+const MAX_FLOWS: usize = 60;
+const MAX_TOKEN_LABELS: usize = 60;
 
 /// Draws a placement's diagram without its nodes.
 pub(super) fn draw(
-    desk: StageState,
+    stage_state: StageState,
     cluster: usize,
     placement: &AnalysisView,
-    plan: &Geometry,
+    geometry: &Geometry,
 ) -> impl IntoView + use<> {
-    match &plan.diagram {
+    match &geometry.diagram {
         DiagramKind::Ring(place) => {
-            EitherOf4::A(ring_diagram(desk, cluster, placement, place, plan))
+            EitherOf4::A(ring_diagram(stage_state, cluster, placement, place, geometry))
         }
         DiagramKind::Map(frame, columns, step) => {
-            EitherOf4::B(slot_map(desk, placement, *frame, *columns, *step, plan))
+            EitherOf4::B(slot_map(stage_state, placement, *frame, *columns, *step, geometry))
         }
-        DiagramKind::Ranges(bars) => EitherOf4::C(ranges(desk, placement, bars, plan)),
-        DiagramKind::Bars => EitherOf4::D(drop_target(plan.frame)),
+        DiagramKind::Ranges(bars) => EitherOf4::C(ranges(stage_state, placement, bars, geometry)),
+        DiagramKind::Bars => EitherOf4::D(drop_target(geometry.frame)),
     }
 }
 
@@ -51,13 +57,13 @@ fn node_path(class: &'static str, node: NodeId, path: String, title: String) -> 
 }
 
 fn ring_diagram(
-    desk: StageState,
+    stage_state: StageState,
     cluster: usize,
     placement: &AnalysisView,
     place: &RingGeometry,
-    plan: &Geometry,
+    geometry: &Geometry,
 ) -> impl IntoView + use<> {
-    let (center, radius) = plan.ring;
+    let (center, radius) = geometry.ring;
     let band = place.band;
     let points: Vec<(u64, usize)> = placement
         .points
@@ -65,9 +71,9 @@ fn ring_diagram(
         .filter_map(|(position, node)| Some((*position, index_of(placement, *node)?)))
         .collect();
     // One path per node, or per hue if there are many nodes.
-    let crowded = plan.marks.is_empty() || desk.is_crowded(placement);
+    let crowded = geometry.marks.is_empty() || stage_state.is_crowded(placement);
     let slices = ring::token_slices(&points);
-    let owners = if crowded { 8 } else { placement.nodes.len() };
+    let owners = if crowded { MERGED_RING_HUES } else { placement.nodes.len() };
     let mut arcs = vec![String::new(); owners];
     let mut start = slices.first().map_or(0.0, |slice| slice.start);
     for slice in &slices {
@@ -85,20 +91,20 @@ fn ring_diagram(
             slice.end,
         );
     }
-    let dense = slices.len() > 300 && plan.zoom < 4.0;
+    let dense = slices.len() > 300 && geometry.zoom < 4.0;
     let show_density = placement.keys as usize > MAX_KEY_DOTS;
-    let max = if show_density { (MAX_KEY_DOTS as f64 * plan.zoom) as usize } else { MAX_KEY_DOTS };
+    let max = if show_density { (MAX_KEY_DOTS as f64 * geometry.zoom) as usize } else { MAX_KEY_DOTS };
     let inside = radius - band / 2.0;
-    let dots = if !desk.small && (!show_density || plan.zoom > 1.0) {
-        desk.player.read(|session| view_model::sample_keys(session, cluster, max.min(200_000)))
+    let dots = if !stage_state.is_thumbnail && (!show_density || geometry.zoom > 1.0) {
+        stage_state.player.read(|session| view_model::sample_keys(session, cluster, max.min(200_000)))
     } else {
         Vec::new()
     };
     // One path per hue for unmoved keys, then one per hue for moved keys.
     let mut marks = vec![String::new(); 2 * ring::HUES];
     for dot in &dots {
-        let at = plan.ring_point(dot.position, band / 2.0 + 9.0);
-        if plan.contains(at) {
+        let at = geometry.ring_point(dot.position, band / 2.0 + 9.0);
+        if geometry.contains(at) {
             let moved = if dot.node == dot.previous_node { 0 } else { ring::HUES };
             marks[moved + dot.node.0 as usize % ring::HUES] +=
                 &format!("M{} {}h0", format_px(at.x), format_px(at.y));
@@ -109,23 +115,23 @@ fn ring_diagram(
     let positions: Vec<u64> = placement.points.iter().map(|point| point.0).collect();
     let clip = format!("lens-{cluster}");
     let clipped = format!("url(#{clip})");
-    let frame = plan.frame;
-    let zoomed = plan.zoom > 1.0;
-    let (top, bottom) = if plan.has_labels { (42.0, 70.0) } else { (0.0, 0.0) };
+    let frame = geometry.frame;
+    let zoomed = geometry.zoom > 1.0;
+    let (top, bottom) = if geometry.has_labels { (42.0, 70.0) } else { (0.0, 0.0) };
     view! {
         {zoomed.then(|| view! {
             <clipPath id=clip><rect x=format_px(frame.x + 4.0) y=format_px(frame.y + top) width=format_px(frame.width - 8.0) height=format_px((frame.height - top - bottom).max(1.0))></rect></clipPath>
         })}
         <g clip-path=zoomed.then_some(clipped)
-            on:pointermove=move |event: PointerEvent| if !desk.small {
-                track_pinch(desk, center, &event, true);
-                super::key::select_nearest(desk, cluster, center, &event);
+            on:pointermove=move |event: PointerEvent| if !stage_state.is_thumbnail {
+                track_pinch(stage_state, center, &event, true);
+                super::key::select_nearest(stage_state, cluster, center, &event);
             }
-            on:pointerdown=move |event: PointerEvent| track_pinch(desk, center, &event, true)
-            on:pointerup=move |event: PointerEvent| track_pinch(desk, center, &event, false)
-            on:pointercancel=move |event: PointerEvent| track_pinch(desk, center, &event, false)
-            on:pointerleave=move |event: PointerEvent| track_pinch(desk, center, &event, false)
-            on:wheel=move |event: WheelEvent| if !desk.small { zoom_on_wheel(desk, center, &event) }
+            on:pointerdown=move |event: PointerEvent| track_pinch(stage_state, center, &event, true)
+            on:pointerup=move |event: PointerEvent| track_pinch(stage_state, center, &event, false)
+            on:pointercancel=move |event: PointerEvent| track_pinch(stage_state, center, &event, false)
+            on:pointerleave=move |event: PointerEvent| track_pinch(stage_state, center, &event, false)
+            on:wheel=move |event: WheelEvent| if !stage_state.is_thumbnail { zoom_on_wheel(stage_state, center, &event) }
         >
             // A zoomed ring fills its frame, so a pinch may start anywhere in it.
             {zoomed.then(|| drop_target(frame))}
@@ -140,7 +146,7 @@ fn ring_diagram(
                 .enumerate()
                 .map(|(owner, path)| {
                     let node = placement.nodes.get(owner).filter(|_| !crowded);
-                    let title = node.map(|node| format!("{}: {} of the circle", node.name, unit::percent(f64::from(node.share) / 1e6)));
+                    let title = node.map(|node| format!("{}: {} of the ring", node.name, unit::percent(f64::from(node.share) / 1e6)));
                     node_path(
                         if dense { "arc dense" } else { "arc" },
                         node.map_or(NodeId(owner as u32), |node| node.node),
@@ -149,7 +155,7 @@ fn ring_diagram(
                     )
                 })
                 .collect_view()}
-            {(positions.len() <= 400 || plan.zoom > 3.0).then(|| view! {
+            {(positions.len() <= 400 || geometry.zoom > 3.0).then(|| view! {
                 <path class="arc-ticks" d=ring::ticks_path(&positions, center, inside - 2.0, radius + band / 2.0 + 2.0)></path>
             })}
             {(show_density && !zoomed).then(|| view! {
@@ -169,56 +175,56 @@ fn ring_diagram(
                     node_path(class, NodeId(place as u32), path, String::new())
                 })
                 .collect_view()}
-            {zoomed.then(|| token_labels(placement, plan, radius + band / 2.0 + 14.0))}
+            {zoomed.then(|| token_labels(placement, geometry, radius + band / 2.0 + 14.0))}
         </g>
-        {(!zoomed).then(|| key_flows(placement, plan, place.center))}
+        {(!zoomed).then(|| key_flows(placement, geometry, place.center))}
     }
 }
 
-fn zoom_on_wheel(desk: StageState, center: Point, event: &WheelEvent) {
+fn zoom_on_wheel(stage_state: StageState, center: Point, event: &WheelEvent) {
     if let Some(at) = pointer_position(event) {
         event.prevent_default();
-        let angle = sheet::turn_fraction(at, center) * std::f64::consts::TAU;
+        let angle = placement_layout::turn_fraction(at, center) * std::f64::consts::TAU;
         let factor = if event.delta_y() < 0.0 { 1.25 } else { 0.8 };
-        desk.lens.update(|lens| *lens = lens.zoom_by(factor, angle));
+        stage_state.ring_zoom.update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(factor, angle));
     }
 }
 
-fn track_pinch(desk: StageState, center: Point, event: &PointerEvent, down: bool) {
+fn track_pinch(stage_state: StageState, center: Point, event: &PointerEvent, down: bool) {
     let Some(at) = pointer_position(event).filter(|_| event.pointer_type() == "touch") else {
         return;
     };
-    let distance = |touches: &[(i32, f64, f64)]| match touches {
-        [one, other] => Some(Point::new(one.1, one.2).distance(Point::new(other.1, other.2))),
+    let distance = |touches: &[Touch]| match touches {
+        [first, second] => Some(first.position.distance(second.position)),
         _ => None,
     };
-    let mut touches = desk.touches.get_untracked();
+    let mut touches = stage_state.touches.get_untracked();
     let before = distance(&touches);
-    let id = event.pointer_id();
-    match touches.iter().position(|touch| touch.0 == id) {
-        Some(place) if down => touches[place] = (id, at.x, at.y),
-        Some(place) => drop(touches.remove(place)),
-        None if down && touches.len() < 2 => touches.push((id, at.x, at.y)),
+    let touch = Touch { pointer_id: event.pointer_id(), position: at };
+    match touches.iter().position(|other| other.pointer_id == touch.pointer_id) {
+        Some(index) if down => touches[index] = touch,
+        Some(index) => drop(touches.remove(index)),
+        None if down && touches.len() < 2 => touches.push(touch),
         None => {}
     }
-    if let (Some(before), Some(now), [one, other]) = (before, distance(&touches), &touches[..]) {
-        let middle = Point::new((one.1 + other.1) / 2.0, (one.2 + other.2) / 2.0);
-        let angle = sheet::turn_fraction(middle, center) * std::f64::consts::TAU;
-        desk.lens.update(|lens| *lens = lens.zoom_by(now / before.max(1.0), angle));
+    if let (Some(before), Some(now), [first, second]) = (before, distance(&touches), &touches[..]) {
+        let middle = first.position.lerp(second.position, 0.5);
+        let angle = placement_layout::turn_fraction(middle, center) * std::f64::consts::TAU;
+        stage_state.ring_zoom.update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(now / before.max(1.0), angle));
     }
-    desk.touches.set(touches);
+    stage_state.touches.set(touches);
 }
 
 /// Labels the visible tokens with their node, unless there are too many.
-fn token_labels(placement: &AnalysisView, plan: &Geometry, radius: f64) -> impl IntoView + use<> {
+fn token_labels(placement: &AnalysisView, geometry: &Geometry, radius: f64) -> impl IntoView + use<> {
     let visible: Vec<_> = placement
         .points
         .iter()
-        .map(|(position, node)| (plan.ring.0.polar(ring_angle(*position), radius), *node))
-        .filter(|(at, _)| plan.contains(*at))
-        .take(61)
+        .map(|(position, node)| (geometry.ring.0.polar(ring_angle(*position), radius), *node))
+        .filter(|(at, _)| geometry.contains(*at))
+        .take(MAX_TOKEN_LABELS + 1)
         .collect();
-    if visible.len() > 60 {
+    if visible.len() > MAX_TOKEN_LABELS {
         return Vec::new();
     }
     visible
@@ -231,15 +237,15 @@ fn token_labels(placement: &AnalysisView, plan: &Geometry, radius: f64) -> impl 
 }
 
 /// Draws the keys moved by the last change as chords between nodes.
-fn key_flows(placement: &AnalysisView, plan: &Geometry, center: Point) -> impl IntoView + use<> {
-    let max = placement.moves.iter().map(|pair| pair.2).max().unwrap_or(0).max(1);
+fn key_flows(placement: &AnalysisView, geometry: &Geometry, center: Point) -> impl IntoView + use<> {
+    let max = placement.moves.iter().map(|(_, _, count)| *count).max().unwrap_or(0).max(1);
     let spot = |name: &str| {
         let index = placement.nodes.iter().position(|node| node.name == name)?;
-        plan.marks.get(index).map(|frame| frame.center())
+        geometry.marks.get(index).map(|frame| frame.center())
     };
     let mut pairs: Vec<_> = placement.moves.iter().collect();
-    pairs.sort_by_key(|pair| std::cmp::Reverse(pair.2));
-    pairs.truncate(60);
+    pairs.sort_by_key(|(_, _, count)| std::cmp::Reverse(*count));
+    pairs.truncate(MAX_FLOWS);
     let crowded = pairs.len() > MAX_FLOW_LABELS * 3;
     pairs
         .into_iter()
@@ -254,12 +260,12 @@ fn key_flows(placement: &AnalysisView, plan: &Geometry, center: Point) -> impl I
             let width = 1.0 + 7.0 * f64::from(*count) / f64::from(max);
             let middle = chord.at(0.5);
             // A label must not overlap a node.
-            let is_free = || plan.marks.iter().all(|it| it.center().distance(middle) > 28.0);
+            let is_free = || geometry.marks.iter().all(|it| it.center().distance(middle) > 28.0);
             let title = format!("{} keys from {from} to {to}", unit::with_commas(u64::from(*count)));
             Some(view! {
                 <g class="survey-stream" data-role="survey-stream" data-count=*count>
                     <path class="stream-bed" d=chord.curved_path(center, 0.16) stroke-width=format_px(width)><title>{title}</title></path>
-                    {(plan.has_labels && !crowded && place < MAX_FLOW_LABELS && plan.ring.1 > 90.0 && is_free())
+                    {(geometry.has_labels && !crowded && place < MAX_FLOW_LABELS && geometry.ring.1 > 90.0 && is_free())
                         .then(|| svg_label("survey-count", middle.x, middle.y + 4.0, unit::count(f64::from(*count))))}
                 </g>
             })
@@ -268,12 +274,12 @@ fn key_flows(placement: &AnalysisView, plan: &Geometry, center: Point) -> impl I
 }
 
 fn slot_map(
-    desk: StageState,
+    stage_state: StageState,
     placement: &AnalysisView,
     frame: Rect,
     columns: usize,
     step: usize,
-    plan: &Geometry,
+    geometry: &Geometry,
 ) -> impl IntoView + use<> {
     let owners: Vec<usize> = placement
         .slot_owners
@@ -283,26 +289,26 @@ fn slot_map(
         .collect();
     let caption = if step > 1 {
         format!(
-            "every {step}th of {} pieces, row by row",
+            "{} slots, sampled 1 in {step}, row by row",
             unit::with_commas(placement.slot_owners.len() as u64)
         )
     } else {
-        format!("{} pieces, row by row", unit::with_commas(placement.slot_owners.len() as u64))
+        format!("{} slots, row by row", unit::with_commas(placement.slot_owners.len() as u64))
     };
-    let names = plan.has_labels.then(|| run_labels(placement, &owners, columns, frame));
+    let names = geometry.has_labels.then(|| run_labels(placement, &owners, columns, frame));
     view! {
-        {drop_target(plan.frame)}
-        {if desk.is_crowded(placement) {
+        {drop_target(geometry.frame)}
+        {if stage_state.is_crowded(placement) {
             let known = |owner: &usize| if *owner < placement.nodes.len() { owner % ring::HUES } else { *owner };
             let hues: Vec<usize> = owners.iter().map(known).collect();
-            Either::Left(paths_by_hue("survey-cells", &|hue| sheet::cells_path(&hues, hue, columns, frame)))
+            Either::Left(paths_by_hue("survey-cells", &|hue| placement_layout::cells_path(&hues, hue, columns, frame)))
         } else {
             let all = placement.nodes.iter().enumerate();
-            Either::Right(all.map(|(owner, node)| node_path("survey-cells", node.node, sheet::cells_path(&owners, owner, columns, frame), node.name.clone()))
+            Either::Right(all.map(|(owner, node)| node_path("survey-cells", node.node, placement_layout::cells_path(&owners, owner, columns, frame), node.name.clone()))
                 .collect_view())
         }}
         {names}
-        {plan.has_labels.then(|| svg_label("survey-note", frame.center().x, frame.y + frame.height + 13.0, super::truncate_to_width(caption, frame.width)))}
+        {geometry.has_labels.then(|| svg_label("survey-note", frame.center().x, frame.y + frame.height + 13.0, super::truncate_to_width(caption, frame.width)))}
     }
 }
 
@@ -339,37 +345,26 @@ fn run_labels(
 }
 
 fn ranges(
-    desk: StageState,
+    stage_state: StageState,
     placement: &AnalysisView,
     bars: &[Rect],
-    plan: &Geometry,
+    geometry: &Geometry,
 ) -> impl IntoView + use<> {
-    if desk.is_crowded(placement) {
+    if stage_state.is_crowded(placement) {
         let owner =
             |at: usize| placement.ranges.get(at).map(|range| range.node.0 as usize % ring::HUES);
         let cells =
             paths_by_hue("survey-cells", &|hue| rects_path(bars, |at| owner(at) == Some(hue)));
-        return Either::Left((drop_target(plan.frame), cells));
+        return Either::Left((drop_target(geometry.frame), cells));
     }
     let one = |range: &view_model::KeyRangeView, bar: &Rect| {
         let owner = index_of(placement, range.node).and_then(|index| placement.nodes.get(index));
         let name = owner.map_or("", |node| &node.name);
-        let (x, wide) = (bar.center().x, plan.has_labels && bar.width > 26.0);
+        let (x, wide) = (bar.center().x, geometry.has_labels && bar.width > 26.0);
         let start = if range.start.is_empty() { "–" } else { &range.start };
         let title =
             format!("from {start}: {} keys on {name}", unit::with_commas(u64::from(range.keys)));
-        let mut path = String::new();
-        let _ = std::fmt::Write::write_fmt(
-            &mut path,
-            format_args!(
-                "M{} {}h{}v{}h-{}z",
-                format_px(bar.x),
-                format_px(bar.y),
-                format_px(bar.width),
-                format_px(bar.height),
-                format_px(bar.width)
-            ),
-        );
+        let path = rects_path(&[*bar], |_| true);
         let (count, room) = (start.chars().count(), (bar.width / 6.6) as usize);
         let tail: String =
             start.chars().skip(count.saturating_sub(room.saturating_sub(1))).collect();
@@ -385,26 +380,26 @@ fn ranges(
         }
     };
     let ranges = placement.ranges.iter().zip(bars).map(|(range, bar)| one(range, bar));
-    Either::Right((drop_target(plan.frame), ranges.collect_view()))
+    Either::Right((drop_target(geometry.frame), ranges.collect_view()))
 }
 
-/// A disk on a ring, otherwise a bar.
+/// Draws a node as a circle in a ring diagram, and as a bar in all others.
 pub(super) fn node_shape(
     placement: &AnalysisView,
-    plan: &Geometry,
+    geometry: &Geometry,
     index: usize,
     frame: Rect,
 ) -> impl IntoView + use<> {
     let load = &placement.nodes[index];
     let keys = unit::count(f64::from(load.keys));
     let at = frame.center();
-    if let DiagramKind::Ring(place) = &plan.diagram {
+    if let DiagramKind::Ring(place) = &geometry.diagram {
         let spot = &place.nodes[index];
         let name = place.name_font_size(&load.name).map(|size| view! {
             <text class="node-name" text-anchor="middle" x=format_px(at.x) y=format_px(at.y + size * 0.36) style:font-size=format!("{}px", format_px(size))>{load.name.clone()}</text>
         });
         let share = unit::percent(f64::from(load.share) / 1e6);
-        let show_metrics = plan.has_labels && place.show_labels;
+        let show_metrics = geometry.has_labels && place.show_labels;
         return Either::Left(view! {
             <circle class="node-halo" cx=format_px(at.x) cy=format_px(at.y) r=format_px(place.node_radius + 6.0)></circle>
             <circle class="node-disk" cx=format_px(at.x) cy=format_px(at.y) r=format_px(place.node_radius)></circle>
@@ -417,12 +412,12 @@ pub(super) fn node_shape(
             })}
         });
     }
-    let wide = plan.has_labels && frame.width > 15.0;
+    let wide = geometry.has_labels && frame.width > 15.0;
     let named = wide && frame.width * 1.2 > 7.4 * load.name.chars().count() as f64;
     Either::Right(view! {
         <rect class="node-halo" x=format_px(frame.x - 3.0) y=format_px(frame.y - 3.0) width=format_px(frame.width + 6.0) height=format_px(frame.height + 6.0) rx="3"></rect>
         <rect class="survey-bar" x=format_px(frame.x) y=format_px(frame.y) width=format_px(frame.width) height=format_px(frame.height)></rect>
-        {named.then(|| svg_label("node-name survey-name", at.x, plan.baseline + 13.0, load.name.clone()))}
+        {named.then(|| svg_label("node-name survey-name", at.x, geometry.baseline + 13.0, load.name.clone()))}
         {(wide && frame.width > 30.0).then(|| svg_label("survey-note strong", at.x, frame.y - 4.0, keys))}
     })
 }

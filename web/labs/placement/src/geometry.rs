@@ -1,11 +1,11 @@
-//! The geometry of one placement: title, diagram, node marks and metrics.
+//! The geometry of one placement: title, diagram, nodes and metrics.
 
 use shardlab_lab_placement::view_model::AnalysisView;
 use shardlab_layout::place::{self, RingGeometry};
 use shardlab_layout::point::{Point, Rect, ring_angle};
 use shardlab_layout::ring;
-use shardlab_layout::survey::{self as sheet, MAX_CELLS, RingZoom};
-use shardlab_ui::player::fact::NodeId;
+use shardlab_layout::survey::{self as placement_layout, MAX_CELLS, RingZoom};
+use shardlab_ui::player::session::NodeId;
 
 pub const MAX_RING_MARKS: usize = 64;
 const TITLE_HEIGHT: f64 = 44.0;
@@ -14,7 +14,7 @@ const METRICS_HEIGHT: f64 = 66.0;
 #[derive(Clone, Debug, PartialEq)]
 pub enum DiagramKind {
     Ring(RingGeometry),
-    /// A slot map: frame, column count and sampling stride.
+    /// A grid of hash slots that shows one slot in every `stride`.
     Map(Rect, usize, usize),
     Ranges(Vec<Rect>),
     /// Node bars only.
@@ -39,9 +39,9 @@ pub struct Geometry {
 
 impl Geometry {
     #[must_use]
-    pub fn new(placement: &AnalysisView, frame: Rect, small: bool, lens: RingZoom) -> Self {
-        let has_labels = !small && frame.height > 190.0 && frame.width > 120.0;
-        let compact = !small && !has_labels && frame.height > 70.0;
+    pub fn new(placement: &AnalysisView, frame: Rect, is_thumbnail: bool, ring_zoom: RingZoom) -> Self {
+        let has_labels = !is_thumbnail && frame.height > 190.0 && frame.width > 120.0;
+        let compact = !is_thumbnail && !has_labels && frame.height > 70.0;
         let (above, below) = match (has_labels, compact) {
             (true, _) => (TITLE_HEIGHT, METRICS_HEIGHT),
             (_, true) => (20.0, 22.0),
@@ -54,7 +54,7 @@ impl Geometry {
             height: (frame.height - above - below).max(20.0),
         };
         let count = placement.nodes.len();
-        let mut plan = Self {
+        let mut geometry = Self {
             frame,
             diagram: DiagramKind::Bars,
             marks: Vec::new(),
@@ -66,7 +66,7 @@ impl Geometry {
         };
         if !placement.points.is_empty() {
             let shown = if count > MAX_RING_MARKS { 0 } else { count };
-            // Nodes with one point each stand at it, else evenly.
+            // With one token per node, draw each node at its token. Otherwise space them evenly.
             let mut angles = ring::even_angles(shown);
             if placement.points.len() == shown {
                 for (position, node) in &placement.points {
@@ -76,8 +76,8 @@ impl Geometry {
                 }
             }
             let place = place::fit(inner, 0.0, &angles);
-            plan.ring = lens.apply(place.center, place.radius);
-            plan.zoom = lens.zoom;
+            geometry.ring = ring_zoom.apply(place.center, place.radius);
+            geometry.zoom = ring_zoom.zoom;
             let side = place.node_radius;
             let around = |at: Point| Rect {
                 x: at.x - side,
@@ -85,17 +85,17 @@ impl Geometry {
                 width: side * 2.0,
                 height: side * 2.0,
             };
-            plan.marks = place.nodes.iter().map(|spot| around(spot.at)).collect();
-            plan.diagram = DiagramKind::Ring(place);
-            return plan;
+            geometry.marks = place.nodes.iter().map(|spot| around(spot.at)).collect();
+            geometry.diagram = DiagramKind::Ring(place);
+            return geometry;
         }
         let label_height = if has_labels { 16.0 } else { 0.0 };
         let has_partitions = !placement.slot_owners.is_empty() || !placement.ranges.is_empty();
         let upper = Rect { height: inner.height * 0.6 - label_height, ..inner };
         if !placement.slot_owners.is_empty() {
             let step = placement.slot_owners.len().div_ceil(MAX_CELLS);
-            let columns = sheet::columns(placement.slot_owners.len().div_ceil(step), upper);
-            plan.diagram = DiagramKind::Map(upper, columns, step);
+            let columns = placement_layout::columns(placement.slot_owners.len().div_ceil(step), upper);
+            geometry.diagram = DiagramKind::Map(upper, columns, step);
         } else if !placement.ranges.is_empty() {
             let counts: Vec<u32> = placement.ranges.iter().map(|range| range.keys).collect();
             let top = Rect {
@@ -103,7 +103,7 @@ impl Geometry {
                 height: upper.height - label_height * 2.0,
                 ..upper
             };
-            plan.diagram = DiagramKind::Ranges(sheet::bars(&counts, top));
+            geometry.diagram = DiagramKind::Ranges(placement_layout::bars(&counts, top));
         }
         let start = if has_partitions { inner.height * 0.6 + label_height } else { label_height };
         let lower = Rect {
@@ -111,10 +111,10 @@ impl Geometry {
             height: (inner.height - start - label_height).max(10.0),
             ..inner
         };
-        plan.baseline = lower.y + lower.height;
+        geometry.baseline = lower.y + lower.height;
         let key_counts: Vec<u32> = placement.nodes.iter().map(|node| node.keys).collect();
-        plan.marks = sheet::bars(&key_counts, lower);
-        plan
+        geometry.marks = placement_layout::bars(&key_counts, lower);
+        geometry
     }
 
     /// The point for a hash position, `inwards` pixels inside the ring.

@@ -11,17 +11,29 @@ use shardlab_ui::player::Player;
 use shardlab_ui::views::action::{Actions, action};
 use shardlab_ui::views::row::Rows;
 
-/// Returns (placement name, node, keys gained, keys lost).
-fn find_node(player: Player, full: &str) -> Option<(String, NodeLoadView, u64, u64)> {
+#[derive(Clone, PartialEq)]
+struct NodeDetails {
+    placement_name: String,
+    node: NodeLoadView,
+    /// Keys received in the last membership change.
+    keys_gained: u64,
+    /// Keys handed off in the last membership change.
+    keys_lost: u64,
+}
+
+fn find_node(player: Player, full: &str) -> Option<NodeDetails> {
     placements(player).with(|all| {
         all.iter().find_map(|(_, placement)| {
             let node =
                 placement.nodes.iter().find(|node| full_name(placement, &node.name) == full)?;
-            let sum = |at: fn(&(String, String, u32)) -> &String| {
-                let pairs = placement.moves.iter().filter(|pair| *at(pair) == node.name);
-                pairs.map(|pair| u64::from(pair.2)).sum()
-            };
-            Some((placement.name.clone(), node.clone(), sum(|pair| &pair.1), sum(|pair| &pair.0)))
+            let incoming = placement.moves.iter().filter(|(_, to, _)| *to == node.name);
+            let outgoing = placement.moves.iter().filter(|(from, ..)| *from == node.name);
+            Some(NodeDetails {
+                placement_name: placement.name.clone(),
+                node: node.clone(),
+                keys_gained: incoming.map(|(.., keys)| u64::from(*keys)).sum(),
+                keys_lost: outgoing.map(|(.., keys)| u64::from(*keys)).sum(),
+            })
         })
     })
 }
@@ -44,38 +56,38 @@ pub fn PlacementNodePanel(
     let details = Memo::new(move |_| find_node(player, &wanted));
     let several = Memo::new(move |_| placements(player).with(|all| all.len() > 1));
     let rows = Memo::new(move |_| {
-        let Some((_, node, gained, lost)) = details.get() else { return Vec::new() };
+        let Some(NodeDetails { node, keys_gained, keys_lost, .. }) = details.get() else { return Vec::new() };
         let mut rows = vec![
             ("Keys".to_owned(), unit::with_commas(u64::from(node.keys))),
-            ("Share of all places".to_owned(), unit::percent(f64::from(node.share) / 1e6)),
+            ("Share of key space".to_owned(), unit::percent(f64::from(node.share) / 1e6)),
             ("Weight".to_owned(), unit::significant(f64::from(node.weight) / 100.0)),
         ];
-        if gained + lost > 0 {
+        if keys_gained + keys_lost > 0 {
             rows.push((
-                "The last change brought".to_owned(),
-                format!("{} keys", unit::with_commas(gained)),
+                "Gained in last change".to_owned(),
+                format!("{} keys", unit::with_commas(keys_gained)),
             ));
             rows.push((
-                "The last change took".to_owned(),
-                format!("{} keys", unit::with_commas(lost)),
+                "Lost in last change".to_owned(),
+                format!("{} keys", unit::with_commas(keys_lost)),
             ));
         }
         rows
     });
     let actions = Memo::new(move |_| {
-        let Some((cluster, node, ..)) = details.get() else { return Vec::new() };
+        let Some(NodeDetails { placement_name, node, .. }) = details.get() else { return Vec::new() };
         let mut list = vec![action("Remove", "leave", format!("leave {}", node.name))];
-        if several.get() && !cluster.is_empty() {
-            let text = format!("Remove from {cluster} only");
-            list.push(action(&text, "leave", format!("leave {cluster}.{}", node.name)));
+        if several.get() && !placement_name.is_empty() {
+            let text = format!("Remove from {placement_name} only");
+            list.push(action(&text, "leave", format!("leave {placement_name}.{}", node.name)));
         }
         list
     });
     let weight = move || {
-        unit::significant(details.get().map_or(1.0, |(_, node, ..)| f64::from(node.weight) / 100.0))
+        unit::significant(details.get().map_or(1.0, |NodeDetails { node, .. }| f64::from(node.weight) / 100.0))
     };
     let set_weight = move |event: Event| {
-        if let Some((_, node, ..)) = details.get_untracked() {
+        if let Some(NodeDetails { node, .. }) = details.get_untracked() {
             player.inject(&format!("weight {} {}", node.name, event_target_value(&event)));
         }
     };
@@ -83,7 +95,7 @@ pub fn PlacementNodePanel(
         <article class="panel-part" data-role="holding-panel" data-node=name>
             <header class="panel-part-head">
                 <h3>{heading}</h3>
-                <span class="state rest">{move || if details.with(Option::is_some) { "placement analysis" } else { "not here at this moment" }}</span>
+                <span class="state rest">{move || if details.with(Option::is_some) { "placement analysis" } else { "not currently a member" }}</span>
             </header>
             <Actions player=player actions=actions />
             <Show when=move || details.with(Option::is_some)>

@@ -7,13 +7,15 @@ use super::geometry::{DiagramKind, Geometry};
 use super::{StageState, svg_label};
 use shardlab_lab_placement::view_model::{self, AnalysisView};
 use shardlab_layout::point::{Point, Rect, format_px};
-use shardlab_layout::survey as sheet;
+use shardlab_layout::survey as placement_layout;
 use shardlab_ui::cluster::pointer_position;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::KeyLookupView;
+use shardlab_ui::player::session::KeyLookupView;
 use shardlab_ui::views::display::short_name;
 
 const MAX_HOVER_SAMPLES: usize = 20_000;
+/// The number of positions on a ring: 2^64.
+pub(super) const HASH_SPACE_SIZE: f64 = (1_u128 << 64) as f64;
 
 /// Locates `key` in a placement; `None` for the empty key.
 pub(super) fn locate(player: Player, cluster: usize, key: &str) -> Option<KeyLookupView> {
@@ -28,18 +30,18 @@ pub(super) fn highlight(
     player: Player,
     cluster: usize,
     placement: &AnalysisView,
-    plan: &Geometry,
+    geometry: &Geometry,
 ) -> Option<impl IntoView + use<>> {
     let key = player.lookup_key.get();
     let found = locate(player, cluster, &key)?;
     let frame_of = |name: &str| {
         let name = short_name(name);
         let index = placement.nodes.iter().position(|node| node.name == name)?;
-        plan.marks.get(index).copied()
+        geometry.marks.get(index).copied()
     };
     let owner = frame_of(&found.owner);
-    let place = match &plan.diagram {
-        DiagramKind::Ring(_) => Some(plan.ring_point(found.position, 0.0)),
+    let place = match &geometry.diagram {
+        DiagramKind::Ring(_) => Some(geometry.ring_point(found.position, 0.0)),
         DiagramKind::Map(frame, columns, step) => {
             let at = found.position as usize / step;
             let rows = placement.slot_owners.len().div_ceil(*step).div_ceil(*columns).max(1);
@@ -51,7 +53,7 @@ pub(super) fn highlight(
         DiagramKind::Ranges(bars) => bars.get(found.position as usize).map(|bar| bar.center()),
         DiagramKind::Bars => None,
     };
-    let is_ring = matches!(plan.diagram, DiagramKind::Ring(_));
+    let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
     let ring = |class: &'static str, frame: Rect| {
         let padding = 4.0;
         let corner = if is_ring { frame.width } else { 3.0 };
@@ -60,14 +62,14 @@ pub(super) fn highlight(
                 width=format_px(frame.width + padding * 2.0) height=format_px(frame.height + padding * 2.0) rx=format_px(corner)></rect>
         }
     };
-    let show_owners = plan.zoom <= 1.0;
-    let center = plan.frame.center().x;
+    let show_owners = geometry.zoom <= 1.0;
+    let center = geometry.frame.center().x;
     let caption = if found.owner.is_empty() {
         key
     } else if found.replicas.is_empty() {
         format!("{key} → {}", found.owner)
     } else {
-        format!("{key} → {}, then {}", found.owner, found.replicas.join(", "))
+        format!("{key} → {}, replicas: {}", found.owner, found.replicas.join(", "))
     };
     Some(view! {
         <g class="key-mark" data-role="key-mark" data-owner=found.owner.clone()>
@@ -78,28 +80,28 @@ pub(super) fn highlight(
                 view! { <path class="key-way" d=format!("M{} {}L{} {}", format_px(from.x), format_px(from.y), format_px(to.x), format_px(to.y))></path> }
             })}
             {place.map(|at| view! { <path class="key-spot" d=format!("M{} {}l5 5l-5 5l-5 -5z", format_px(at.x), format_px(at.y - 5.0))></path> })}
-            {plan.has_labels.then(|| svg_label("key-words", center, plan.frame.y + 52.0, super::truncate_to_width(caption, plan.frame.width)))}
+            {geometry.has_labels.then(|| svg_label("key-words", center, geometry.frame.y + 52.0, super::truncate_to_width(caption, geometry.frame.width)))}
         </g>
     })
 }
 
 /// Selects the sampled key nearest to the pointer.
 pub(super) fn select_nearest(
-    desk: StageState,
+    stage_state: StageState,
     cluster: usize,
     center: Point,
     event: &PointerEvent,
 ) {
     let Some(at) = pointer_position(event) else { return };
-    let player = desk.player;
-    let lens = desk.lens.get_untracked();
-    let turn = sheet::turn_fraction(at, center);
-    let position = (turn * 18_446_744_073_709_551_616.0) as u64;
-    let sample_count = (500.0 * lens.zoom) as usize;
+    let player = stage_state.player;
+    let ring_zoom = stage_state.ring_zoom.get_untracked();
+    let turn = placement_layout::turn_fraction(at, center);
+    let position = (turn * HASH_SPACE_SIZE) as u64;
+    let sample_count = (500.0 * ring_zoom.zoom) as usize;
     let dots = player.read(|session| {
         view_model::sample_keys(session, cluster, sample_count.min(MAX_HOVER_SAMPLES))
     });
-    let near = sheet::nearest(dots.iter().map(|dot| dot.position), position);
+    let near = placement_layout::nearest(dots.iter().map(|dot| dot.position), position);
     if let Some(dot) = near.and_then(|near| dots.get(near))
         && player.lookup_key.with_untracked(|key| *key != dot.key)
     {

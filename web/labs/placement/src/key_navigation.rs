@@ -5,17 +5,17 @@ use leptos::prelude::*;
 use web_sys::{FocusEvent, KeyboardEvent};
 
 use super::geometry::DiagramKind;
-use super::key::locate;
+use super::key::{HASH_SPACE_SIZE, locate};
 use super::{PlacementLayout, select};
 use shardlab_lab_placement::view_model::{self, AnalysisView, SampledKey};
 use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 
 const MAX_SAMPLED_KEYS: usize = 300;
 
-/// Sampled keys in walking order: by key for range partitioning, otherwise by hash position.
+/// Sampled keys in navigation order: by key for range partitioning, otherwise by hash position.
 fn ordered_keys(session: &Session, cluster: usize, placement: &AnalysisView) -> Vec<SampledKey> {
     let mut keys = view_model::sample_keys(session, cluster, MAX_SAMPLED_KEYS);
     if placement.ranges.is_empty() {
@@ -61,17 +61,17 @@ pub fn KeyNavigator(
     let position = Memo::new(move |_| {
         player.lookup_key.with(|key| keys.read().iter().position(|dot| dot.key == *key))
     });
-    let description = select(layout, move |_, plan| {
+    let description = select(layout, move |_, geometry| {
         let key = player.lookup_key.get();
-        let Some(location) = locate(player, cluster, &key) else { return "no key yet".to_owned() };
-        let is_ring = matches!(plan.diagram, DiagramKind::Ring(_));
-        let fraction = location.position as f64 / 18_446_744_073_709_551_616.0;
+        let Some(location) = locate(player, cluster, &key) else { return "no key selected".to_owned() };
+        let is_ring = matches!(geometry.diagram, DiagramKind::Ring(_));
+        let fraction = location.position as f64 / HASH_SPACE_SIZE;
         let place =
-            if is_ring { format!(", {} round", unit::percent(fraction)) } else { String::new() };
+            if is_ring { format!(", at {} of the ring", unit::percent(fraction)) } else { String::new() };
         let copies = if location.replicas.is_empty() {
             String::new()
         } else {
-            format!(", copies on {}", location.replicas.join(" and "))
+            format!(", replicas on {}", location.replicas.join(" and "))
         };
         format!("{key}{place}, on {}{copies}", location.owner)
     });
@@ -85,9 +85,10 @@ pub fn KeyNavigator(
     };
     let label = select(layout, |placement, _| {
         let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
-        format!("Keys of {name}: arrows go from key to key, Page Up and Page Down to another node")
+        format!("Keys of {name}. Arrow keys select the adjacent key; Page Up and Page Down skip \
+         to another node.")
     });
-    let frame = select(layout, |_, plan| plan.frame);
+    let frame = select(layout, |_, geometry| geometry.frame);
     view! {
         <rect
             class="survey-walk"
@@ -124,7 +125,7 @@ pub fn KeyNavigator(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_ui::player::fact::NodeId;
+    use shardlab_ui::player::session::NodeId;
 
     #[test]
     fn navigates_by_key_and_by_node() {

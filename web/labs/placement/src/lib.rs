@@ -19,11 +19,11 @@ use drag::DragController;
 use geometry::Geometry;
 use shardlab_lab_placement as placement;
 use shardlab_lab_placement::view_model::{self, AnalysisView};
-use shardlab_layout::point::{Rect, format_px};
+use shardlab_layout::point::{Point, Rect, format_px};
 use shardlab_layout::survey::RingZoom;
 use shardlab_layout::{sorted, unit};
 use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers};
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Chart;
 
@@ -41,7 +41,7 @@ pub const UI: LabUi = LabUi {
         },
         Panel {
             name: "moves",
-            title: "Who gives keys to whom",
+            title: "Key movement between nodes",
             open: false,
             view: |player, _| view! { <moves::Moves player=player /> }.into_any(),
         },
@@ -101,17 +101,17 @@ fn SortedLoad(player: Player) -> impl IntoView {
 const TOOLBAR_HEIGHT: f64 = 44.0;
 
 fn stage(ground: StageContext) -> StageLayers {
-    let StageContext { player, small, clusters, .. } = ground;
-    let desk = StageState::new(player, small);
-    let show_toolbar = Memo::new(move |_| !small && clusters.with(|clusters| !clusters.is_empty()));
+    let StageContext { player, small: is_thumbnail, clusters, .. } = ground;
+    let stage_state = StageState::new(player, is_thumbnail);
+    let show_toolbar = Memo::new(move |_| !is_thumbnail && clusters.with(|clusters| !clusters.is_empty()));
     StageLayers {
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <PlacementDiagram desk=desk cluster=cluster frame=ground.frame(cluster) />
+                <PlacementDiagram stage_state=stage_state cluster=cluster frame=ground.frame(cluster) />
             </For>
         }
         .into_any(),
-        overlay: view! { <Show when=move || show_toolbar.get()><toolbar::PlacementToolbar desk=desk /></Show> }.into_any(),
+        overlay: view! { <Show when=move || show_toolbar.get()><toolbar::PlacementToolbar stage_state=stage_state /></Show> }.into_any(),
         ..StageLayers::default()
     }
 }
@@ -120,27 +120,33 @@ fn stage(ground: StageContext) -> StageLayers {
 const MAX_MARKS_PER_PLACEMENT: usize = 128;
 const MAX_MARKS_PER_STAGE: usize = 256;
 
+#[derive(Clone, Copy)]
+pub struct Touch {
+    pointer_id: i32,
+    position: Point,
+}
+
 /// State shared by all placements on a stage.
 #[derive(Clone, Copy)]
 pub struct StageState {
     pub player: Player,
     pub dragger: DragController,
-    pub lens: RwSignal<RingZoom>,
-    /// Active touches on a ring, as (pointer ID, x, y).
-    pub touches: RwSignal<Vec<(i32, f64, f64)>>,
+    pub ring_zoom: RwSignal<RingZoom>,
+    /// Active touches on a ring, for pinch zoom.
+    pub touches: RwSignal<Vec<Touch>>,
     /// Whether the stage is a thumbnail.
-    pub small: bool,
+    pub is_thumbnail: bool,
 }
 
 impl StageState {
     #[must_use]
-    pub fn new(player: Player, small: bool) -> Self {
+    pub fn new(player: Player, is_thumbnail: bool) -> Self {
         Self {
             player,
             dragger: DragController::new(),
-            lens: RwSignal::new(RingZoom::default()),
+            ring_zoom: RwSignal::new(RingZoom::default()),
             touches: RwSignal::new(Vec::new()),
-            small,
+            is_thumbnail,
         }
     }
 
@@ -154,7 +160,7 @@ impl StageState {
 #[derive(PartialEq)]
 pub struct PlacementLayout {
     placement: Arc<AnalysisView>,
-    plan: Geometry,
+    geometry: Geometry,
 }
 
 /// Derives a value from the layout, or the default while there is none.
@@ -166,7 +172,7 @@ fn select<T: Default + PartialEq + Send + Sync + 'static>(
         layout
             .read()
             .as_ref()
-            .map(|PlacementLayout { placement, plan }| derive(placement, plan))
+            .map(|PlacementLayout { placement, geometry }| derive(placement, geometry))
             .unwrap_or_default()
     })
 }
@@ -180,15 +186,15 @@ fn redraw<V: IntoView + 'static>(
         layout
             .read()
             .as_ref()
-            .map(|PlacementLayout { placement, plan }| draw(placement, plan).into_any())
+            .map(|PlacementLayout { placement, geometry }| draw(placement, geometry).into_any())
     }
 }
 
 #[component]
-pub fn PlacementDiagram(desk: StageState, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
-    let all = placements(desk.player);
+pub fn PlacementDiagram(stage_state: StageState, cluster: usize, frame: Memo<Rect>) -> impl IntoView {
+    let all = placements(stage_state.player);
     let current = Memo::new(move |_| {
-        all.with(|all| all.iter().find(|one| one.0 == cluster).map(|one| Arc::clone(&one.1)))
+        all.with(|all| all.iter().find(|(index, _)| *index == cluster).map(|(_, placement)| Arc::clone(placement)))
     });
     // With many placements, draw each in its own task to keep the page responsive.
     let is_deferred = Memo::new(move |_| all.with(Vec::len) > MAX_SYNC_REDRAWS);
@@ -200,25 +206,25 @@ pub fn PlacementDiagram(desk: StageState, cluster: usize, frame: Memo<Rect>) -> 
     let layout = Memo::new(move |_| {
         let placement = if is_deferred.get() { deferred.get() } else { current.get() };
         let placement = placement.filter(|_| current.with_untracked(Option::is_some))?;
-        let plan = Geometry::new(&placement, frame.get(), desk.small, desk.lens.get());
-        Some(PlacementLayout { placement, plan })
+        let geometry = Geometry::new(&placement, frame.get(), stage_state.is_thumbnail, stage_state.ring_zoom.get());
+        Some(PlacementLayout { placement, geometry })
     });
     let has_picture =
-        select(layout, |_, plan| !plan.compact || plan.frame.height >= MIN_DIAGRAM_HEIGHT);
-    let walkable = select(layout, move |placement, _| !desk.small && placement.keys > 0);
+        select(layout, |_, geometry| !geometry.compact || geometry.frame.height >= MIN_DIAGRAM_HEIGHT);
+    let walkable = select(layout, move |placement, _| !stage_state.is_thumbnail && placement.keys > 0);
     view! {
         <g class="survey" data-role="survey" data-cluster=cluster>
-            {redraw(layout, |placement, plan| plan.has_labels.then(|| title(placement, plan)))}
-            {redraw(layout, |placement, plan| plan.compact.then(|| compact_labels(placement, plan)))}
+            {redraw(layout, |placement, geometry| geometry.has_labels.then(|| title(placement, geometry)))}
+            {redraw(layout, |placement, geometry| geometry.compact.then(|| compact_labels(placement, geometry)))}
             <Show when=move || has_picture.get()>
                 <Show when=move || walkable.get()>
-                    <key_navigation::KeyNavigator player=desk.player cluster=cluster layout=layout />
+                    <key_navigation::KeyNavigator player=stage_state.player cluster=cluster layout=layout />
                 </Show>
-                {redraw(layout, move |placement, plan| diagram::draw(desk, cluster, placement, plan))}
-                <nodes::Nodes desk=desk layout=layout />
+                {redraw(layout, move |placement, geometry| diagram::draw(stage_state, cluster, placement, geometry))}
+                <nodes::Nodes stage_state=stage_state layout=layout />
             </Show>
-            {redraw(layout, |placement, plan| plan.has_labels.then(|| metric_labels(placement, plan)))}
-            {redraw(layout, move |placement, plan| key::highlight(desk.player, cluster, placement, plan))}
+            {redraw(layout, |placement, geometry| geometry.has_labels.then(|| metric_labels(placement, geometry)))}
+            {redraw(layout, move |placement, geometry| key::highlight(stage_state.player, cluster, placement, geometry))}
         </g>
     }
 }
@@ -232,19 +238,19 @@ fn svg_label(class: &'static str, x: f64, y: f64, text: String) -> impl IntoView
     view! { <text class=class text-anchor="middle" x=format_px(x) y=format_px(y)>{text}</text> }
 }
 
-fn compact_labels(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + use<> {
-    let x = plan.frame.center().x;
+fn compact_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
+    let x = geometry.frame.center().x;
     let moved = placement.total_moved as f64 / f64::from(placement.keys.max(1));
     let name = if placement.name.is_empty() { placement.strategy } else { &placement.name };
     view! {
-        {svg_label("survey-label", x, plan.frame.y + 14.0, name.to_owned())}
-        <text class="survey-note strong" text-anchor="middle" x=format_px(x) y=format_px(plan.frame.y + plan.frame.height - 7.0)
+        {svg_label("survey-label", x, geometry.frame.y + 14.0, name.to_owned())}
+        <text class="survey-note strong" text-anchor="middle" x=format_px(x) y=format_px(geometry.frame.y + geometry.frame.height - 7.0)
             data-role="survey-moved" data-moved=placement.total_moved data-expected=placement.total_expected>{format!("moved {}", unit::percent(moved))}</text>
     }
 }
 
-fn title(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + use<> {
-    let (x, y) = (plan.frame.center().x, plan.frame.y);
+fn title(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
+    let (x, y) = (geometry.frame.center().x, geometry.frame.y);
     let mut first = placement.strategy.to_owned();
     if !placement.name.is_empty() && placement.name != placement.strategy {
         first = format!("{} · {first}", placement.name);
@@ -259,29 +265,29 @@ fn title(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + use<> {
             second += &format!(" · {} {word}", unit::with_commas(count as u64));
         }
     };
-    parts(placement.points.len(), "points");
-    parts(placement.slot_owners.len(), "pieces");
+    parts(placement.points.len(), "tokens");
+    parts(placement.slot_owners.len(), "slots");
     parts(placement.ranges.len(), "ranges");
     view! {
         {svg_label("ring-title", x, y + 18.0, first)}
-        {svg_label("ring-second", x, y + 35.0, truncate_to_width(second, plan.frame.width))}
+        {svg_label("ring-second", x, y + 35.0, truncate_to_width(second, geometry.frame.width))}
     }
 }
 
 /// Measured and expected key movement, followed by balance, fan-out and memory.
-fn metric_labels(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + use<> {
-    let x = plan.frame.center().x;
-    let y = plan.frame.y + plan.frame.height;
+fn metric_labels(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
+    let x = geometry.frame.center().x;
+    let y = geometry.frame.y + geometry.frame.height;
     let all = f64::from(placement.keys.max(1));
     let moved = placement.total_moved as f64 / all;
     let expected = placement.total_expected as f64 / 1e6;
-    let (bar, max) = ((plan.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
+    let (bar, max) = ((geometry.frame.width - 60.0).min(220.0), moved.max(expected).max(1.0));
     let left = x - bar / 2.0;
     let mut caption = format!("moved {}", unit::percent(moved));
     if placement.total_expected > 0 {
         let both = format!("{caption}, expected {}", unit::percent(expected));
         // This line uses a larger font than `max_chars` assumes.
-        if both.chars().count() as f64 * 8.0 < plan.frame.width {
+        if both.chars().count() as f64 * 8.0 < geometry.frame.width {
             caption = both;
         }
     }
@@ -302,8 +308,8 @@ fn metric_labels(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + u
         <path class="survey-expected" d=format!("M{} {}v11", format_px(left + bar * expected / max), format_px(y - 65.0))></path>
         <text class="survey-figure" text-anchor="middle" x=format_px(x) y=format_px(y - 42.0) data-role="survey-moved"
             data-moved=placement.total_moved data-expected=placement.total_expected>{caption}</text>
-        {svg_label("ring-second", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, plan.frame.width), plan.frame.width))}
-        {svg_label("ring-second", x, y - 9.0, truncate_to_width(longest_fitting(&last, plan.frame.width), plan.frame.width))}
+        {svg_label("ring-second", x, y - 25.0, truncate_to_width(longest_fitting(&cost_lines, geometry.frame.width), geometry.frame.width))}
+        {svg_label("ring-second", x, y - 9.0, truncate_to_width(longest_fitting(&last, geometry.frame.width), geometry.frame.width))}
     }
 }
 

@@ -31,7 +31,7 @@ pub fn Moves(player: Player) -> impl IntoView {
         to_matrices(player.watch_text(move |session| surveys.with(|_| view_model::moves(session))));
     view! {
         <Show when=move || all.with(Vec::is_empty)>
-            <p class="quiet moves-empty">"Nothing has moved so far. Add a node, and see who gives it its keys."</p>
+            <p class="quiet moves-empty">"No keys have moved yet. Add a node to see where its keys come from."</p>
         </Show>
         {matrices(all)}
     }

@@ -1,4 +1,4 @@
-//! The interactive nodes of a placement: one mark each, or a single control if there are too many.
+//! The interactive nodes of a placement: one shape each, or a single control if there are too many.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -14,19 +14,19 @@ use crate::geometry::{Geometry, hue};
 use crate::{PlacementLayout, StageState, full_name, redraw, select};
 
 #[component]
-pub fn Nodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
-    let crowded = select(layout, move |placement, _| desk.is_crowded(placement));
-    let count = select(layout, |_, plan| if plan.zoom > 1.0 { 0 } else { plan.marks.len() });
+pub fn Nodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
+    let crowded = select(layout, move |placement, _| stage_state.is_crowded(placement));
+    let count = select(layout, |_, geometry| if geometry.zoom > 1.0 { 0 } else { geometry.marks.len() });
     let marks = Memo::new(move |_| if crowded.get() { 0 } else { count.get() });
     let static_bars = move || view! { <g class="survey-crowd">{redraw(layout, merged_bars)}</g> };
     view! {
         <Show when=move || crowded.get()>
-            <Show when=move || !desk.small && count.get() != 0 fallback=static_bars>
-                <MergedNodes desk=desk layout=layout />
+            <Show when=move || !stage_state.is_thumbnail && count.get() != 0 fallback=static_bars>
+                <MergedNodes stage_state=stage_state layout=layout />
             </Show>
         </Show>
         <For each=move || 0..marks.get() key=|index| *index let:index>
-            <NodeMark desk=desk layout=layout index=index />
+            <NodeMark stage_state=stage_state layout=layout index=index />
         </For>
     }
 }
@@ -42,17 +42,17 @@ struct Mark {
 }
 
 impl Mark {
-    fn new(placement: &AnalysisView, plan: &Geometry, index: usize) -> Option<Self> {
-        let (node, frame) = (placement.nodes.get(index)?, plan.marks.get(index)?);
+    fn new(placement: &AnalysisView, geometry: &Geometry, index: usize) -> Option<Self> {
+        let (node, frame) = (placement.nodes.get(index)?, geometry.marks.get(index)?);
         let keys = unit::with_commas(u64::from(node.keys));
         let share = unit::percent(f64::from(node.share) / 1e6);
         Some(Self {
             name: node.name.clone(),
             full_name: full_name(placement, &node.name),
             hue: hue(node.node),
-            summary: format!("{keys} keys, {share} of all places"),
+            summary: format!("{keys} keys, {share} of the key space"),
             highlighted: frame.width > 14.0
-                && placement.moves.iter().any(|pair| pair.1 == node.name),
+                && placement.moves.iter().any(|(_, to, _)| *to == node.name),
         })
     }
 
@@ -61,16 +61,16 @@ impl Mark {
     }
 }
 
-/// A node that can be selected, or dragged off the picture to remove it.
+/// A node that can be selected, or dragged off the diagram to remove it.
 #[component]
 fn NodeMark(
-    desk: StageState,
+    stage_state: StageState,
     layout: Memo<Option<PlacementLayout>>,
     index: usize,
 ) -> impl IntoView {
-    let StageState { player, dragger, small, .. } = desk;
-    let mark = select(layout, move |placement, plan| {
-        Mark::new(placement, plan, index).unwrap_or_default()
+    let StageState { player, dragger, is_thumbnail, .. } = stage_state;
+    let mark = select(layout, move |placement, geometry| {
+        Mark::new(placement, geometry, index).unwrap_or_default()
     });
     let selected = Memo::new(move |_| player.is_selected(&mark.with(Mark::selection)));
     let class = move || {
@@ -79,10 +79,10 @@ fn NodeMark(
         format!("node survey-node{chosen}{moved}")
     };
     let hue = move || mark.read().hue.clone();
-    let shape = redraw(layout, move |placement, plan| {
-        plan.marks.get(index).map(|frame| diagram::node_shape(placement, plan, index, *frame))
+    let shape = redraw(layout, move |placement, geometry| {
+        geometry.marks.get(index).map(|frame| diagram::node_shape(placement, geometry, index, *frame))
     });
-    if small {
+    if is_thumbnail {
         return Either::Left(view! { <g class=class style=("--hue", hue)>{shape}</g> });
     }
     let name = move || mark.with(Mark::selection).encode();
@@ -122,15 +122,15 @@ fn NodeMark(
 }
 
 /// The bars of all nodes, merged into one path per hue.
-fn merged_bars(placement: &AnalysisView, plan: &Geometry) -> impl IntoView + use<> {
+fn merged_bars(placement: &AnalysisView, geometry: &Geometry) -> impl IntoView + use<> {
     let hue_of = |index: usize| placement.nodes[index].node.0 as usize % ring::HUES;
-    paths_by_hue("survey-bar", &|hue| rects_path(&plan.marks, |index| hue_of(index) == hue))
+    paths_by_hue("survey-bar", &|hue| rects_path(&geometry.marks, |index| hue_of(index) == hue))
 }
 
 /// Many nodes as a single tab stop, in which the arrow keys move the selection.
 #[component]
-fn MergedNodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
-    let player = desk.player;
+fn MergedNodes(stage_state: StageState, layout: Memo<Option<PlacementLayout>>) -> impl IntoView {
+    let player = stage_state.player;
     let names = select(layout, |placement, _| {
         placement.nodes.iter().map(|node| full_name(placement, &node.name)).collect::<Vec<_>>()
     });
@@ -143,8 +143,8 @@ fn MergedNodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl 
         let keys = unit::with_commas(u64::from(node.keys));
         Some(format!("{}, {keys} keys", full_name(placement, &node.name)))
     });
-    let outline = redraw(layout, move |_, plan| {
-        let bar = *plan.marks.get(selected.get()?)?;
+    let outline = redraw(layout, move |_, geometry| {
+        let bar = *geometry.marks.get(selected.get()?)?;
         Some(view! { <path class="crowd-chosen" d=rects_path(&[bar], |_| true)></path> })
     });
     let choose = move |index: Option<usize>, extend| {
@@ -155,7 +155,7 @@ fn MergedNodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl 
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         let nearest = layout.with_untracked(|layout| {
-            let (marks, at) = (&layout.as_ref()?.plan.marks, pointer_position(&event)?);
+            let (marks, at) = (&layout.as_ref()?.geometry.marks, pointer_position(&event)?);
             let distances = marks.iter().map(|frame| frame.center().distance(at)).enumerate();
             distances.min_by(|a, b| a.1.total_cmp(&b.1)).map(|(index, _)| index)
         });
@@ -174,7 +174,7 @@ fn MergedNodes(desk: StageState, layout: Memo<Option<PlacementLayout>>) -> impl 
             aria-valuemin="1"
             aria-valuemax=move || names.with(Vec::len)
             aria-valuenow=move || selected.get().map_or(0, |index| index + 1)
-            aria-valuetext=move || description.get().unwrap_or_else(|| "none is chosen".to_owned())
+            aria-valuetext=move || description.get().unwrap_or_else(|| "no node selected".to_owned())
             on:click=on_click
             on:keydown=on_keydown
         >

@@ -6,25 +6,25 @@ use web_sys::{Event, MouseEvent, PointerEvent};
 use super::StageState;
 use super::placements;
 use shardlab_layout::survey::RingZoom;
-use shardlab_ui::player::fact::Edit;
+use shardlab_ui::player::session::Edit;
 use shardlab_ui::widgets::button::Button;
 
 const VNODE_STOPS: [u32; 11] = [1, 2, 5, 10, 20, 50, 100, 150, 200, 500, 1000];
 
 #[component]
-pub fn PlacementToolbar(desk: StageState) -> impl IntoView {
-    let player = desk.player;
-    let dragger = desk.dragger;
+pub fn PlacementToolbar(stage_state: StageState) -> impl IntoView {
+    let player = stage_state.player;
+    let dragger = stage_state.dragger;
     let name = player.watch_text(|session| session.next_node_name(None));
     let has_rings = Memo::new(move |_| {
-        placements(player).with(|all| all.iter().any(|one| !one.1.points.is_empty()))
+        placements(player).with(|all| all.iter().any(|(_, placement)| !placement.points.is_empty()))
     });
     let vnodes = player.watch_text(|session| session.option("place", "vnodes"));
     let join = move || format!("join {}", name.get_untracked());
     view! {
-        <div class="bench" role="group" aria-label="What applies to all">
+        <div class="bench" role="group" aria-label="Controls for all placements">
             <button type="button" class="button small bench-node" data-role="add-node"
-                title="Press, or drag it onto a picture"
+                title="Click, or drag onto a diagram"
                 on:click=move |_: MouseEvent| if !dragger.was_drag() { player.inject(&join()) }
                 on:pointerdown=move |event: PointerEvent| dragger.start(&event, join(), false)
                 on:pointermove=move |event: PointerEvent| dragger.move_to(&event)
@@ -34,41 +34,41 @@ pub fn PlacementToolbar(desk: StageState) -> impl IntoView {
                 {move || format!("Add {}", name.get())}
             </button>
             <Show when=move || vnodes.with(Option::is_some)>
-                <VnodesSlider desk=desk vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
+                <VnodesSlider stage_state=stage_state vnodes=Signal::derive(move || vnodes.get().unwrap_or(1)) />
             </Show>
             <Show when=move || has_rings.get()>
-                <span class="bench-lens" role="group" aria-label="Lens over the rings">
-                    <Button label="Look from further" icon="minus" bare=true class="small" role_name="zoom-out" on_press=move |()| zoom_by(desk.lens, 0.5) />
-                    <Button label="Look closer" icon="plus" bare=true class="small" role_name="zoom-in" on_press=move |()| zoom_by(desk.lens, 2.0) />
-                    <output data-role="zoom">{move || format!("{}×", desk.lens.get().zoom.round() as i64)}</output>
-                    <input type="range" class="bench-turn" min="0" max="359" aria-label="Where on the ring, in degrees"
-                        prop:value=move || angle_degrees(desk.lens.get()).to_string()
+                <span class="bench-lens" role="group" aria-label="Ring zoom">
+                    <Button label="Zoom out" icon="minus" icon_only=true class="small" data_role="zoom-out" on_press=move |()| zoom_by(stage_state.ring_zoom, 0.5) />
+                    <Button label="Zoom in" icon="plus" icon_only=true class="small" data_role="zoom-in" on_press=move |()| zoom_by(stage_state.ring_zoom, 2.0) />
+                    <output data-role="zoom">{move || format!("{}×", stage_state.ring_zoom.get().zoom.round() as i64)}</output>
+                    <input type="range" class="bench-turn" min="0" max="359" aria-label="Zoom position on the ring, in degrees"
+                        prop:value=move || angle_degrees(stage_state.ring_zoom.get()).to_string()
                         on:input=move |event: Event| {
                             let degrees: i32 = event_target_value(&event).parse().unwrap_or(0);
-                            desk.lens.update(|lens| lens.angle = f64::from(degrees).to_radians());
+                            stage_state.ring_zoom.update(|ring_zoom| ring_zoom.angle = f64::from(degrees).to_radians());
                         } />
                 </span>
             </Show>
-            {move || desk.dragger.drag.get().filter(|drag| drag.past_threshold).map(|drag| view! {
+            {move || stage_state.dragger.drag.get().filter(|drag| drag.past_threshold).map(|drag| view! {
                 <span class=if drag.can_drop { "drag-ghost ready" } else { "drag-ghost" } data-role="drag-ghost"
                     style:left=format!("{}px", drag.position.0 as i64) style:top=format!("{}px", drag.position.1 as i64)>
-                    {if drag.can_drop { format!("Drop: {}", drag.statement) } else if drag.removes { "Drag it off the picture".to_owned() } else { "Drop it on a picture".to_owned() }}
+                    {if drag.can_drop { format!("Drop: {}", drag.statement) } else if drag.removes { "Drag off the diagram to remove".to_owned() } else { "Drop on a diagram to add".to_owned() }}
                 </span>
             })}
         </div>
     }
 }
 
-fn angle_degrees(lens: RingZoom) -> i64 {
-    (lens.angle.to_degrees().round() as i64).rem_euclid(360)
+fn angle_degrees(ring_zoom: RingZoom) -> i64 {
+    (ring_zoom.angle.to_degrees().round() as i64).rem_euclid(360)
 }
 
-fn zoom_by(lens: RwSignal<RingZoom>, factor: f64) {
-    lens.update(|lens| *lens = lens.zoom_by(factor, lens.angle));
+fn zoom_by(ring_zoom: RwSignal<RingZoom>, factor: f64) {
+    ring_zoom.update(|ring_zoom| *ring_zoom = ring_zoom.zoom_by(factor, ring_zoom.angle));
 }
 
 #[component]
-fn VnodesSlider(desk: StageState, vnodes: Signal<u32>) -> impl IntoView {
+fn VnodesSlider(stage_state: StageState, vnodes: Signal<u32>) -> impl IntoView {
     // The value under the thumb, until it is released and written to the scenario.
     let dragged = RwSignal::new(None);
     let value = move || dragged.get().unwrap_or_else(|| vnodes.get());
@@ -89,7 +89,7 @@ fn VnodesSlider(desk: StageState, vnodes: Signal<u32>) -> impl IntoView {
                 on:input=move |event: Event| dragged.set(Some(read(&event)))
                 on:change=move |event: Event| {
                     dragged.set(None);
-                    desk.player.rewrite(&Edit::Option("place", "vnodes", read(&event)));
+                    stage_state.player.rewrite(&Edit::Option("place", "vnodes", read(&event)));
                 } />
         </label>
     }

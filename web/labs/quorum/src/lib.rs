@@ -11,24 +11,24 @@ use shardlab_lab_quorum as quorum;
 use shardlab_lab_quorum::view_model::{self, KeyReplicaView};
 use shardlab_ui::cluster;
 use shardlab_ui::lab::{LabUi, Panel};
-use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<quorum::Process>,
     stage: |ground| {
-        cluster::ring_layers(ground, |player, cluster, plan| {
-            view! { <RingOverlay player=player cluster=cluster plan=plan /> }.into_any()
+        cluster::ring_layers(ground, |player, cluster, layout| {
+            view! { <RingOverlay player=player cluster=cluster layout=layout /> }.into_any()
         })
     },
     stage_label: Some("Ring"),
     legend: &LEGEND,
     time_series: &cluster::TIME_SERIES_METRICS,
-    run_until_suggestions: &["coordinated", "crash", "siblings", "hint", "repair", "collected"],
+    run_until_suggestions: &["coordinated", "crash", "siblings", "hint", "repair", "tombstone-purged"],
     panels: &[Panel {
         name: "copies",
-        title: "Copies of a key",
+        title: "Key replicas",
         open: true,
         view: |player, _| view! { <KeyReplicas player=player /> }.into_any(),
     }],
@@ -40,9 +40,9 @@ pub const UI: LabUi = LabUi {
 const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Request, "request"),
     (MessageClass::Response, "response"),
-    (MessageClass::Data, "a copy"),
-    (MessageClass::Control, "hashes"),
-    (MessageClass::Bulk, "many copies"),
+    (MessageClass::Data, "replica data"),
+    (MessageClass::Control, "Merkle hashes"),
+    (MessageClass::Bulk, "bulk transfer"),
 ];
 
 /// Shows what each replica stores for the selected key.
@@ -66,13 +66,13 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
             </label>
             <Show
                 when=move || found.with(Option::is_some)
-                fallback=|| view! { <p class="quiet">"Nobody has written anything yet."</p> }
+                fallback=|| view! { <p class="quiet">"No keys have been written yet."</p> }
             >
                 <p class="copies-said" data-role="copies-said">
                     {move || found.get().map(|found| view! { <code>{found.key}</code> ": " {found.summary} })}
                 </p>
-                <Tables title="Copies"><table class="metrics copies">
-                    <thead><tr><th scope="col">"Preference"</th><th scope="col">"Node"</th><th scope="col">"Holds"</th></tr></thead>
+                <Tables title="Replicas"><table class="metrics copies">
+                    <thead><tr><th scope="col">"Preference"</th><th scope="col">"Node"</th><th scope="col">"Values"</th></tr></thead>
                     <tbody>
                         {move || {
                             let rows = found.get().map_or_else(Vec::new, |found| found.copies);
@@ -89,18 +89,18 @@ pub fn KeyReplicas(player: Player) -> impl IntoView {
 fn replica_row(player: Player, replica: KeyReplicaView) -> impl IntoView {
     let rank = replica
         .preference_rank
-        .map_or_else(|| "stands in".to_owned(), |rank| format!("home {rank}"));
+        .map_or_else(|| "fallback".to_owned(), |rank| format!("replica {rank}"));
     let contents = match (&replica.values[..], replica.preference_rank) {
-        ([], Some(_)) => "nothing".to_owned(),
+        ([], Some(_)) => "no value".to_owned(),
         ([], None) => String::new(),
         (values, _) => values.join(" | "),
     };
     let mut notes = Vec::new();
     if !replica.is_up {
-        notes.push("off".to_owned());
+        notes.push("down".to_owned());
     }
     if replica.preference_rank.is_some() && !replica.is_newest {
-        notes.push("behind".to_owned());
+        notes.push("stale".to_owned());
     }
     notes.extend(replica.hints.iter().map(|(home, what)| format!("hint for {home}: {what}")));
     let state = if !replica.is_up {

@@ -19,16 +19,17 @@ pub fn MerkleDiffs(player: Player) -> impl IntoView {
         view_model::tree_differences(session)
     });
     view! {
-        <h4>"Hash trees"</h4>
+        <h4>"Merkle trees"</h4>
         <div class="trees" data-role="trees">
             {move || match found.get() {
-                None => EitherOf3::A(view! { <p class="quiet">"There are too many records to compare them for a picture."</p> }),
-                Some(pairs) if pairs.is_empty() => EitherOf3::B(view! { <p class="good">"All trees agree: every two homes hold the same."</p> }),
+                None => EitherOf3::A(view! { <p class="quiet">"Too many records to compare the trees here."</p> }),
+                Some(pairs) if pairs.is_empty() => EitherOf3::B(view! { <p class="good">"All Merkle trees match: the replicas are in sync."</p> }),
                 Some(pairs) => {
                     let more = pairs.len().saturating_sub(MAX_PAIRS);
                     let rows = pairs.into_iter().take(MAX_PAIRS).map(pair_row).collect_view();
                     EitherOf3::C(view! {
-                        <p class="quiet">{format!("Each row is the keys that two nodes share, in {MERKLE_LEAVES} stretches; a dark one differs.")}</p>
+                        <p class="quiet">{format!("Each row shows the keys that two nodes share, \
+                         as {MERKLE_LEAVES} leaves. Dark leaves differ.")}</p>
                         {rows}
                         {(more > 0).then(|| view! { <p class="quiet">{format!("{more} more pairs differ.")}</p> })}
                     })
@@ -45,7 +46,7 @@ fn pair_row(diff: MerkleDiffView) -> impl IntoView {
         let _ = write!(path, "M{} 0h{width}v{height}h-{width}z", leaf * width);
     }
     let (one, other, count) = (diff.node, diff.peer, diff.leaves.len());
-    let label = format!("{one} and {other} differ in {count} of {MERKLE_LEAVES} stretches");
+    let label = format!("{one} and {other} differ in {count} of {MERKLE_LEAVES} leaves");
     view! {
         <div class="tree-pair" data-role="tree-pair">
             <span>{format!("{one} – {other}")}</span>

@@ -26,22 +26,23 @@ struct PreferenceLines {
 }
 
 #[component]
-pub fn RingOverlay(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl IntoView {
+pub fn RingOverlay(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pending = player.watch(move |session| {
         let with_title = |hint: HintView| {
             let (holder, target) = (session.name(hint.holder), session.name(hint.target));
-            let title = format!("{holder} keeps {} hints for {target}", hint.count);
+            let title = format!("{holder} stores {} hints for {target}", hint.count);
             (hint, title)
         };
         view_model::hints(session, cluster).into_iter().map(with_title).collect::<Vec<_>>()
     });
     let hints = Memo::new(move |_| {
-        plan.with(|plan| {
+        layout.with(|layout| {
             let line = |(hint, tooltip): (HintView, String)| {
-                let (from, to) = (plan.marks.get(&hint.holder.0)?, plan.marks.get(&hint.target.0)?);
-                let path = Chord::between(from.0, from.1, to.0, to.1, 0.0);
-                let path = path.curved_path(plan.geometry.center, -0.3);
-                let at = from.0.lerp(to.0, 0.3).lerp(plan.geometry.center, 0.15);
+                let (from, from_radius) = *layout.marks.get(&hint.holder.0)?;
+                let (to, to_radius) = *layout.marks.get(&hint.target.0)?;
+                let path = Chord::between(from, from_radius, to, to_radius, 0.0);
+                let path = path.curved_path(layout.geometry.center, -0.3);
+                let at = from.lerp(to, 0.3).lerp(layout.geometry.center, 0.15);
                 Some(HintLine { path, at, count: hint.count, tooltip })
             };
             pending.get().into_iter().filter_map(line).collect::<Vec<_>>()
@@ -59,13 +60,13 @@ pub fn RingOverlay(player: Player, cluster: usize, plan: Memo<ClusterLayout>) ->
     });
     let replicas = Memo::new(move |_| {
         let (key, position, replicas) = preference_list.get()?;
-        plan.with(|plan| {
-            let dot = plan.geometry.center.polar(ring_angle(position), plan.geometry.radius);
+        layout.with(|layout| {
+            let dot = layout.geometry.center.polar(ring_angle(position), layout.geometry.radius);
             let line = |(at, node): (usize, u32)| {
-                let (spot, radius) = *plan.marks.get(&node)?;
+                let (spot, radius) = *layout.marks.get(&node)?;
                 let path = Chord::between(dot, 4.0, spot, radius, 0.0)
-                    .curved_path(plan.geometry.center, 0.2);
-                let label = dot.lerp(spot, 0.5).lerp(plan.geometry.center, 0.12);
+                    .curved_path(layout.geometry.center, 0.2);
+                let label = dot.lerp(spot, 0.5).lerp(layout.geometry.center, 0.12);
                 Some((path, label, at))
             };
             let lines = (1..).zip(replicas).filter_map(line).collect();

@@ -2,7 +2,7 @@
 
 use shardlab_lab_raft::view_model::{MembershipStatus, RaftRole, ReplicaView};
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::{NodeSnapshot, PowerState};
+use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReplicaState {
@@ -38,12 +38,21 @@ impl ReplicaState {
             Self::Crashed => "crashed",
             Self::Paused => "paused",
             Self::Leader => "leader",
-            Self::DiskLost => "shut-out",
+            Self::DiskLost => "disk lost",
             Self::Learner => "learner",
-            Self::NonMember => "outside",
+            Self::NonMember => "non-member",
             Self::Follower => "follower",
             Self::PreCandidate => "pre-candidate",
             Self::Candidate => "candidate",
+        }
+    }
+
+    /// The state's identifier in the style sheet and in the `data-state` attribute.
+    pub(super) fn dom_name(self) -> &'static str {
+        match self {
+            Self::DiskLost => "shut-out",
+            Self::NonMember => "outside",
+            _ => self.label(),
         }
     }
 
@@ -88,7 +97,7 @@ pub struct ReplicaAppearance {
     pub removed: bool,
 }
 
-/// Membership is taken from the configuration of `authority`.
+/// Membership is taken from the configuration of `membership_source`.
 #[must_use]
 pub fn appearance(
     node: &NodeSnapshot,
@@ -101,7 +110,7 @@ pub fn appearance(
         !members.any(|member| *member == replica.id)
     });
     let election_timer = replica.election_timer.filter(|_| node.power == PowerState::Up);
-    let span = |pair: (shardlab_ui::player::fact::Time, shardlab_ui::player::fact::Time)| {
+    let span = |pair: (shardlab_ui::player::session::Time, shardlab_ui::player::session::Time)| {
         (pair.0.0, pair.1.0)
     };
     ReplicaAppearance {
@@ -121,15 +130,14 @@ pub fn appearance(
 
 fn status_text(state: ReplicaState, replica: &ReplicaView) -> String {
     if let Some(bytes) = replica.snapshot_bytes_received {
-        return format!("snapshot: {} here", unit::bytes(bytes as f64));
+        return format!("snapshot: {} received", unit::bytes(bytes as f64));
     }
     match state {
         ReplicaState::Candidate | ReplicaState::PreCandidate => {
-            let yes = replica.votes.iter().filter(|vote| vote.1).count();
+            let yes = replica.votes.iter().filter(|(_, is_granted)| *is_granted).count();
             format!("{yes} of {} votes", replica.voters.len())
         }
-        ReplicaState::NonMember => "no member".to_owned(),
-        ReplicaState::DiskLost => "disk lost".to_owned(),
+        ReplicaState::NonMember => "not a member".to_owned(),
         other => other.label().to_owned(),
     }
 }
@@ -190,7 +198,7 @@ pub fn accessible_label(
         status += &format!(", {}", appearance.faults);
     }
     format!(
-        "{}, {status}, term {}{vote}, log to {}, committed to {}",
+        "{}, {status}, term {}{vote}, last index {}, commit index {}",
         appearance.name, appearance.term, replica.last_index, replica.commit_index
     )
 }

@@ -66,7 +66,7 @@ fn entry_cell(
     add(committed, " committed", ", known to be committed");
     add(applied, " applied", ", applied");
     add(!committed, "", ", not known to be committed");
-    add(differs, " differs", ", not as the leader has it");
+    add(differs, " differs", ", differs from the leader's log");
     add(cell.kind == EntryKind::Members, " members", "");
     let text = match cell.kind {
         EntryKind::NoOp => String::from("–"),
@@ -80,17 +80,17 @@ mod tests {
     use super::*;
     use crate::tests::LABS;
     use shardlab_lab_raft::view_model;
-    use shardlab_ui::player::fact::Session;
+    use shardlab_ui::player::session::Session;
 
     #[test]
     fn cells_show_applied_entries() {
         let mut session = Session::open(LABS, "raft a: 3 nodes\nat 1s c1: put x 1\nend 3s\n");
-        session.seek(shardlab_ui::player::fact::Time(2_500_000));
+        session.seek(shardlab_ui::player::session::Time(2_500_000));
         let all = view_model::replicas(&session);
-        let leader = all.iter().find(|replica| replica.is_leader()).expect("somebody leads");
+        let leader = all.iter().find(|replica| replica.is_leader()).expect("a leader is elected");
         let row = replica_log(&all[0], Some(leader), 1);
         assert_eq!(row.cells.len() as u64, all[0].last_index);
-        let last = row.cells.last().expect("an entry");
+        let last = row.cells.last().expect("the log is not empty");
         assert!(last.description.contains("put x 1"), "{}", last.description);
         assert!(last.class.contains("applied"), "{}", last.class);
         assert!(!last.class.contains("differs"), "{}", last.class);

@@ -7,17 +7,17 @@ use shardlab_layout::chord::Chord;
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
 
-/// Clients that share a mark also share their lines.
+/// Clients that are drawn as one symbol also share their lines.
 #[component]
-pub fn ClientLinks(player: Player, plan: Memo<ClusterLayout>) -> impl IntoView {
+pub fn ClientLinks(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
     let clients = player.watch(view_model::clients);
     let lines = Memo::new(move |_| {
-        plan.with(|plan| {
+        layout.with(|layout| {
             let mut lines: Vec<(String, bool)> = clients.with(|clients| {
                 let drawn = clients.iter().filter_map(|client| {
-                    let (from, to) =
-                        (plan.marks.get(&client.id.0)?, plan.marks.get(&client.target?.0)?);
-                    let chord = Chord::between(from.0, from.1 + 3.0, to.0, to.1 + 10.0, 0.0);
+                    let (from, from_radius) = *layout.marks.get(&client.id.0)?;
+                    let (to, to_radius) = *layout.marks.get(&client.target?.0)?;
+                    let chord = Chord::between(from, from_radius + 3.0, to, to_radius + 10.0, 0.0);
                     Some((chord.path(), client.pending_ops > 0))
                 });
                 drawn.collect()

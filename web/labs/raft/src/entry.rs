@@ -46,7 +46,7 @@ pub fn EntryPanel(
             <Rows rows=rows />
             <Show when=move || !history.with(Vec::is_empty)>
                 <div class="why" data-role="entry-why">
-                    <h3>{move || if committed.get() { "Why is it committed?" } else { "What became of it?" }}</h3>
+                    <h3>{move || if committed.get() { "Commit history" } else { "Replication history" }}</h3>
                     <div class="chain"><EventList player=player events=history /></div>
                 </div>
             </Show>
@@ -60,17 +60,17 @@ fn rows(replica: Option<&ReplicaView>, index: u64) -> Vec<(String, String)> {
     let Some(replica) = replica else { return rows };
     match replica.entries.iter().find(|cell| cell.index == index) {
         Some(cell) => {
-            add("Says", cell.text.clone());
+            add("Command", cell.text.clone());
             add("Term", cell.term.to_string());
             let status = match () {
                 () if index <= replica.applied_index => "applied",
                 () if index <= replica.commit_index => "committed",
                 () => "not known to be committed",
             };
-            add("Here", status.to_owned());
+            add("Status", status.to_owned());
         }
-        None if index <= replica.snapshot_index => add("Here", "in the snapshot".to_owned()),
-        None => add("Here", "not in this log at this moment".to_owned()),
+        None if index <= replica.snapshot_index => add("Status", "in the snapshot".to_owned()),
+        None => add("Status", "not currently in this log".to_owned()),
     }
     rows
 }

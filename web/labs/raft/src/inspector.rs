@@ -7,7 +7,7 @@ use super::entry::EntryPanel;
 use super::replicas;
 use shardlab_lab_raft::view_model::{MembershipStatus, ReplicaView};
 use shardlab_ui::lab::NodeDetails;
-use shardlab_ui::player::fact::{NodeSnapshot, PowerState};
+use shardlab_ui::player::session::{NodeSnapshot, PowerState};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::{ScenarioAction, action, link_actions};
 
@@ -34,13 +34,13 @@ fn actions(node: &NodeSnapshot, replica: &ReplicaView, all: &[ReplicaView]) -> V
     if node.power == PowerState::Up {
         let has_leader = all.iter().any(|one| one.cluster == replica.cluster && one.is_leader());
         if !replica.is_leader() && replica.membership == MembershipStatus::Voter {
-            list.push(action("Stand for election", "next", format!("campaign {name}")));
+            list.push(action("Start election", "next", format!("campaign {name}")));
             if has_leader {
                 let to = match name.split_once('.') {
                     Some((cluster, short)) => format!("{cluster}: transfer leader to {short}"),
                     None => format!("transfer leader to {name}"),
                 };
-                list.push(action("Let it lead", "redo", to));
+                list.push(action("Transfer leadership", "redo", to));
             }
         }
         list.push(action("Snapshot", "export", format!("snapshot {name}")));
@@ -50,6 +50,6 @@ fn actions(node: &NodeSnapshot, replica: &ReplicaView, all: &[ReplicaView]) -> V
     }
     list.extend(link_actions(node));
     list.push(action("Clock +50 ms", "plus", format!("skew {name} 50ms")));
-    list.push(action("Fast clock", "plus", format!("drift {name} 20%")));
+    list.push(action("Clock drift +20 %", "plus", format!("drift {name} 20%")));
     list
 }

@@ -8,14 +8,14 @@ use shardlab_layout::group::membership_path;
 use shardlab_layout::point::format_px;
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::NodeId;
+use shardlab_ui::player::session::NodeId;
 
 #[component]
 pub fn JointConsensus(
     player: Player,
     cluster: usize,
-    plan: Memo<ClusterLayout>,
-    small: bool,
+    layout: Memo<ClusterLayout>,
+    is_thumbnail: bool,
 ) -> impl IntoView {
     let members = Memo::new(move |_| {
         replicas(player).with(|all| {
@@ -27,22 +27,22 @@ pub fn JointConsensus(
     let line = move |old: bool| {
         let Some((voters, outgoing)) = members.get() else { return String::new() };
         let list: Vec<NodeId> = if old { outgoing } else { voters };
-        plan.with(|plan| {
+        layout.with(|layout| {
             let is_voter: Vec<bool> =
-                plan.storage.iter().map(|id| list.contains(&NodeId(*id))).collect();
-            let place = &plan.geometry;
+                layout.storage.iter().map(|id| list.contains(&NodeId(*id))).collect();
+            let place = &layout.geometry;
             let inside = place.node_radius + if old { 19.0 } else { 11.0 };
             membership_path(place.center, (place.radius - inside, place.band - inside), &is_voter)
         })
     };
-    let x = move || format_px(plan.with(|plan| plan.geometry.center.x));
-    let y = move |down: f64| format_px(plan.with(|plan| plan.geometry.center.y) + down);
+    let x = move || format_px(layout.with(|layout| layout.geometry.center.x));
+    let y = move |down: f64| format_px(layout.with(|layout| layout.geometry.center.y) + down);
     view! {
         <Show when=move || members.with(Option::is_some)>
             <g class="outlines" data-role="joint">
                 <path class="voters-new" d=move || line(false)></path>
                 <path class="voters-old" d=move || line(true)></path>
-                <Show when=move || !small && plan.with(|plan| plan.geometry.band > 70.0)>
+                <Show when=move || !is_thumbnail && layout.with(|layout| layout.geometry.band > 70.0)>
                     <text class="outline-words" x=x y=move || y(-6.0) text-anchor="middle">"old voters ╌╌"</text>
                     <text class="outline-words" x=x y=move || y(10.0) text-anchor="middle">"new voters ──"</text>
                 </Show>

@@ -27,7 +27,7 @@ use shardlab_ui::cluster::partitions::PartitionLines;
 use shardlab_ui::cluster::trail_canvases;
 use shardlab_ui::lab::{LabUi, Panel, StageContext, StageLayers, TimelineLane};
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::display;
 
 pub const UI: LabUi = LabUi {
@@ -43,7 +43,7 @@ pub const UI: LabUi = LabUi {
     }],
     result_panels: &[Panel {
         name: "promises",
-        title: "What reads promise",
+        title: "Read guarantees",
         open: false,
         view: |player, _| view! { <read_guarantees::ReadGuarantees player=player /> }.into_any(),
     }],
@@ -88,7 +88,7 @@ const LEGEND: [(MessageClass, &str); 6] = [
     (MessageClass::Request, "request"),
     (MessageClass::Response, "response"),
     (MessageClass::Data, "entries"),
-    (MessageClass::Election, "vote?"),
+    (MessageClass::Election, "vote request"),
     (MessageClass::Accept, "vote"),
     (MessageClass::Heartbeat, "heartbeat"),
 ];
@@ -98,13 +98,13 @@ fn replicas(player: Player) -> Memo<Vec<ReplicaView>> {
 }
 
 fn stage(ground: StageContext) -> StageLayers {
-    let StageContext { player, small, clusters, .. } = ground;
-    let logged = move || if small { Vec::new() } else { clusters.get() };
+    let StageContext { player, small: is_thumbnail, clusters, .. } = ground;
+    let logged = move || if is_thumbnail { Vec::new() } else { clusters.get() };
     StageLayers {
         background: trail_canvases(ground).into_any(),
         drawing: view! {
             <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-                <GroupView player=player cluster=cluster frame=ground.frame(cluster) small=small />
+                <GroupView player=player cluster=cluster frame=ground.frame(cluster) is_thumbnail=is_thumbnail />
             </For>
         }
         .into_any(),
@@ -122,9 +122,9 @@ pub fn GroupView(
     player: Player,
     cluster: usize,
     #[prop(into)] frame: Signal<Rect>,
-    small: bool,
+    is_thumbnail: bool,
 ) -> impl IntoView {
-    let plan = ClusterLayout::watch(player, cluster, frame, small);
+    let layout = ClusterLayout::watch(player, cluster, frame, is_thumbnail);
     let name = player.watch_snapshot(move |scene| {
         scene.clusters.get(cluster).map(|replica| replica.name.clone())
     });
@@ -139,12 +139,12 @@ pub fn GroupView(
         None => "raft".to_owned(),
     });
     let low = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
-    let place = Memo::new(move |_| plan.with(|plan| (plan.geometry.center.x, plan.geometry.top)));
+    let place = Memo::new(move |_| layout.with(|layout| (layout.geometry.center.x, layout.geometry.top)));
     let above = Memo::new(move |_| place.get().1 - if low.get() { 8.0 } else { 28.0 });
     let x = move || format_px(place.get().0);
     view! {
         <g class="group" data-role="group" data-cluster=move || name.get()>
-            <Show when=move || !small>
+            <Show when=move || !is_thumbnail>
                 <text class="ring-title" x=x y=move || format_px(above.get()) text-anchor="middle">
                     {move || title.get()}
                 </text>
@@ -152,13 +152,13 @@ pub fn GroupView(
                     {move || state.get()}
                 </text>
             </Show>
-            <joint_consensus::JointConsensus player=player cluster=cluster plan=plan small=small />
-            <client_links::ClientLinks player=player plan=plan />
-            <PartitionLines player=player plan=plan />
-            <InnerNodes player=player plan=plan small=small />
-            <MessageMarks player=player plan=plan small=small />
-            <For each=move || plan.with(|plan| plan.storage.clone()) key=|id| *id let:id>
-                <node::ReplicaMark player=player plan=plan id=id small=small />
+            <joint_consensus::JointConsensus player=player cluster=cluster layout=layout is_thumbnail=is_thumbnail />
+            <client_links::ClientLinks player=player layout=layout />
+            <PartitionLines player=player layout=layout />
+            <InnerNodes player=player layout=layout thumbnail=is_thumbnail />
+            <MessageMarks player=player layout=layout thumbnail=is_thumbnail />
+            <For each=move || layout.with(|layout| layout.storage.clone()) key=|id| *id let:id>
+                <node::ReplicaMark player=player layout=layout id=id is_thumbnail=is_thumbnail />
             </For>
         </g>
     }
@@ -169,25 +169,25 @@ fn status_line(all: &[ReplicaView], cluster: usize, width: f64) -> String {
     let short = |replica: &ReplicaView| display::short_name(&replica.name).to_owned();
     let leaders: Vec<&ReplicaView> = members().filter(|replica| replica.is_leader()).collect();
     let mut text = match leaders.as_slice() {
-        [] => "nobody leads".to_owned(),
-        [one] if width < 200.0 => return format!("{} leads", short(one)),
-        [one] => format!("{} leads term {}", short(one), one.term),
+        [] => "no leader".to_owned(),
+        [one] if width < 200.0 => return format!("leader {}", short(one)),
+        [one] => format!("leader {}, term {}", short(one), one.term),
         several => {
             let join = |describe: &dyn Fn(&ReplicaView) -> String| {
                 several.iter().map(|one| describe(one)).collect::<Vec<String>>().join(" and ")
             };
             let (names, terms) = (join(&short), join(&|one| one.term.to_string()));
             if width < NARROW_WIDTH {
-                return format!("{names} think they lead");
+                return format!("{names} claim leadership");
             }
-            format!("{names} think they lead · terms {terms}")
+            format!("{names} claim leadership · terms {terms}")
         }
     };
     let newest = leaders.iter().max_by_key(|replica| replica.term);
     if let Some(to) = newest.and_then(|replica| replica.transferee)
         && let Some(to) = members().find(|replica| replica.id == to)
     {
-        text.push_str(&format!(", hands over to {}", short(to)));
+        text.push_str(&format!(", transferring to {}", short(to)));
     }
     if width < NARROW_WIDTH {
         return text;

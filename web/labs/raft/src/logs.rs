@@ -12,7 +12,7 @@ use super::replicas;
 use shardlab_lab_raft::view_model::ReplicaView;
 use shardlab_layout::group::{log_window, split_frame};
 use shardlab_layout::point::{Rect, format_px};
-use shardlab_ui::player::fact::PowerState;
+use shardlab_ui::player::session::PowerState;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 use shardlab_ui::widgets::button::Button;
@@ -27,9 +27,16 @@ const MIN_WIDTH_FOR_ADD_BUTTON: f64 = 150.0;
 /// The index range shown in every row.
 #[derive(Clone, Debug, Default, PartialEq)]
 struct LogWindow {
-    first: u64,
-    last: u64,
+    first_index: u64,
+    last_index: u64,
+    /// The last index of the longest log, which may lie beyond the window.
     longest: u64,
+}
+
+#[derive(Clone, Copy, PartialEq)]
+struct CellPosition {
+    node_id: u32,
+    index: u64,
 }
 
 #[component]
@@ -46,7 +53,7 @@ pub fn Logs(
             all.iter().filter(in_cluster).map(|replica| replica.id.0).collect::<Vec<_>>()
         })
     });
-    let span = Memo::new(move |_| {
+    let log_range = Memo::new(move |_| {
         replicas(player).with(|all| {
             let ends = || all.iter().filter(in_cluster);
             // The prefix that every replica has compacted needs only one column.
@@ -55,14 +62,14 @@ pub fn Logs(
             // A long divergent tail must not push the shared entries out of view.
             let leader_last =
                 membership_source(all, cluster).map_or(longest, |replica| replica.last_index);
-            let (first, last) =
+            let (first_index, last_index) =
                 log_window(min_snapshot, longest.min(leader_last + MAX_TAIL_COLUMNS), MAX_COLUMNS);
-            LogWindow { first, last, longest }
+            LogWindow { first_index, last_index, longest }
         })
     });
-    let hovered = RwSignal::new(None::<(u32, u64)>);
+    let hovered = RwSignal::new(None::<CellPosition>);
     let text = Memo::new(move |_| {
-        let (id, index) = hovered.get()?;
+        let CellPosition { node_id: id, index } = hovered.get()?;
         replicas(player).with(|all| {
             let replica = all.iter().find(|replica| replica.id.0 == id)?;
             let row = replica_log(replica, membership_source(all, cluster), index);
@@ -76,7 +83,7 @@ pub fn Logs(
         }
     };
     let choose = move |event: &Event| {
-        let Some((id, index)) = event_cell(event) else { return };
+        let Some(CellPosition { node_id: id, index }) = event_cell(event) else { return };
         event.stop_propagation();
         let name = replicas(player).with_untracked(|all| {
             all.iter().find(|replica| replica.id.0 == id).map(|replica| replica.name.clone())
@@ -94,21 +101,21 @@ pub fn Logs(
         }
     };
     // Roving tabindex: one cell is a tab stop, and arrow keys reach the others.
-    let home = Memo::new(move |_| {
-        hovered.get().or_else(|| ids.with(|ids| ids.first().map(|id| (*id, span.get().last))))
+    let tab_stop = Memo::new(move |_| {
+        hovered.get().or_else(|| ids.with(|ids| ids.first().map(|id| CellPosition { node_id: *id, index: log_range.get().last_index })))
     });
     let place = move || split_frame(frame.get(), ids.with(Vec::len)).1;
     let has_room = Memo::new(move |_| place().height >= 1.0);
     // With few columns, cells are wide enough to show their commands.
     let column = Memo::new(move |_| {
-        let span = span.get();
-        let columns = (span.last + 1 - span.first) as f64;
+        let log_range = log_range.get();
+        let columns = (log_range.last_index + 1 - log_range.first_index) as f64;
         ((place().width - 80.0) / columns - 2.0).clamp(24.0, 88.0) as u32
     });
-    let wide = Memo::new(move |_| column.get() >= 64);
+    let show_commands = Memo::new(move |_| column.get() >= 64);
     let bounds = move || {
-        span.with(|span| {
-            shardlab_layout::group::window_caption(span.first, span.last, span.longest)
+        log_range.with(|log_range| {
+            shardlab_layout::group::window_caption(log_range.first_index, log_range.last_index, log_range.longest)
         })
     };
     let above = move || split_frame(frame.get(), ids.with(Vec::len)).0;
@@ -124,7 +131,7 @@ pub fn Logs(
             style:left=move || format!("{}px", format_px(above().x + if above().width < 480.0 { 4.0 } else { 12.0 }))
             style:top=move || format!("{}px", format_px(above().y + 8.0))
         >
-            <Button label="Add a node" icon="plus" class="small" role_name="group-add" on_press=add />
+            <Button label="Add a node" icon="plus" class="small" data_role="group-add" on_press=add />
         </div>
         <Show when=move || has_room.get()><div
             class="logs"
@@ -139,7 +146,7 @@ pub fn Logs(
                     class="logs-grid"
                     role="grid"
                     aria-label="Logs"
-                    style=("--columns", move || { let span = span.get(); (span.last + 1 - span.first).to_string() })
+                    style=("--columns", move || { let log_range = log_range.get(); (log_range.last_index + 1 - log_range.first_index).to_string() })
                     style=("--column", move || format!("{}px", column.get()))
                     on:mouseover=move |event: MouseEvent| enter(event.into())
                     on:focusin=move |event| enter(event.into())
@@ -149,12 +156,12 @@ pub fn Logs(
                     <div class="log-row head" role="row">
                         <span role="columnheader" class="log-name">"Log"</span>
                         {move || {
-                            let span = span.get();
-                            (span.first..=span.last).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
+                            let log_range = log_range.get();
+                            (log_range.first_index..=log_range.last_index).map(|index| view! { <span role="columnheader">{index.to_string()}</span> }).collect_view()
                         }}
                     </div>
                     <For each=move || ids.get() key=|id| *id let:id>
-                        <LogRow player=player cluster=cluster id=id span=span home=home wide=wide />
+                        <LogRow player=player cluster=cluster id=id log_range=log_range tab_stop=tab_stop show_commands=show_commands />
                     </For>
                 </div>
             </div>
@@ -173,9 +180,9 @@ fn legend() -> impl IntoView {
     const LEGEND: [(&str, &str); 5] = [
         ("cell committed applied", "applied"),
         ("cell committed", "committed"),
-        ("cell", "not yet"),
-        ("cell differs", "not the leader's"),
-        ("log-known", "the leader knows it is there"),
+        ("cell", "uncommitted"),
+        ("cell differs", "differs from leader"),
+        ("log-known", "leader's matchIndex"),
     ];
     let entry = |(class, text): (&'static str, &'static str)| {
         view! { <span class="log-key"><i class=class></i>{text}</span> }
@@ -188,25 +195,25 @@ fn LogRow(
     player: Player,
     cluster: usize,
     id: u32,
-    span: Memo<LogWindow>,
-    home: Memo<Option<(u32, u64)>>,
-    wide: Memo<bool>,
+    log_range: Memo<LogWindow>,
+    tab_stop: Memo<Option<CellPosition>>,
+    show_commands: Memo<bool>,
 ) -> impl IntoView {
-    let first = Memo::new(move |_| span.get().first);
+    let first_index = Memo::new(move |_| log_range.get().first_index);
     let log = Memo::new(move |_| {
         replicas(player).with(|all| {
             let replica = all.iter().find(|replica| replica.id.0 == id)?;
             let leader = all.iter().filter(|one| one.cluster as usize == cluster);
             let leader = leader.filter(|one| one.is_leader()).max_by_key(|one| one.term);
-            let mut row = replica_log(replica, leader, first.get());
-            row.cells.retain(|cell| cell.index <= span.get().last);
+            let mut row = replica_log(replica, leader, first_index.get());
+            row.cells.retain(|cell| cell.index <= log_range.get().last_index);
             Some(row)
         })
     });
-    let chosen = Memo::new(move |_| {
+    let selected_index = Memo::new(move |_| {
         let name = log.with(|log| log.as_ref().map(|log| log.name.clone()).unwrap_or_default());
-        player.selection.with(|chosen| {
-            chosen.iter().find_map(|one| match one {
+        player.selection.with(|selection| {
+            selection.iter().find_map(|one| match one {
                 SelectedItem::LogEntry(of, index) if *of == name => Some(*index),
                 _ => None,
             })
@@ -232,11 +239,11 @@ fn LogRow(
     view! {
         <div class="log-row" role="row" data-log=name>
             <span role="rowheader" class="log-name" class:fault=move || down.get()>{name}<small>{term}</small></span>
-            {move || snapshot_block(snapshot.get(), first.get())}
+            {move || snapshot_block(snapshot.get(), first_index.get())}
             <For each=move || indices.get() key=|index| *index let:index>
-                <LogCell id=id index=index log=log first=first home=home chosen=chosen wide=wide />
+                <LogCell id=id index=index log=log first_index=first_index tab_stop=tab_stop selected_index=selected_index show_commands=show_commands />
             </For>
-            {move || progress.get().map(|(matched, next)| progress_marks(matched, next, first.get()))}
+            {move || progress.get().map(|(matched, next)| progress_marks(matched, next, first_index.get()))}
         </div>
     }
 }
@@ -247,10 +254,10 @@ fn LogCell(
     id: u32,
     index: u64,
     log: Memo<Option<ReplicaLog>>,
-    first: Memo<u64>,
-    home: Memo<Option<(u32, u64)>>,
-    chosen: Memo<Option<u64>>,
-    wide: Memo<bool>,
+    first_index: Memo<u64>,
+    tab_stop: Memo<Option<CellPosition>>,
+    selected_index: Memo<Option<u64>>,
+    show_commands: Memo<bool>,
 ) -> impl IntoView {
     let cell: Memo<EntryCell> = Memo::new(move |_| {
         let log = log.read();
@@ -261,9 +268,9 @@ fn LogCell(
     view! {
         <span
             role="gridcell"
-            class=move || cell.read().class.clone() + if chosen.get() == Some(index) { " chosen" } else { "" }
-            tabindex=move || if home.get() == Some((id, index)) { "0" } else { "-1" }
-            style:grid-column=move || grid_column(index, first.get()).to_string()
+            class=move || cell.read().class.clone() + if selected_index.get() == Some(index) { " chosen" } else { "" }
+            tabindex=move || if tab_stop.get() == Some(CellPosition { node_id: id, index }) { "0" } else { "-1" }
+            style:grid-column=move || grid_column(index, first_index.get()).to_string()
             style=("--hue", move || term_hue(cell.read().term))
             data-node=id
             data-index=index
@@ -271,52 +278,52 @@ fn LogCell(
             aria-label=description
         >
             <b>{move || cell.read().term}</b>
-            {move || wide.get().then(|| view! { <small>{cell.read().text.clone()}</small> })}
+            {move || show_commands.get().then(|| view! { <small>{cell.read().text.clone()}</small> })}
         </span>
     }
 }
 
 /// The grid column of a log index. Column 1 holds the node's name.
-fn grid_column(index: u64, first: u64) -> u64 {
-    (index + 2).saturating_sub(first).max(2)
+fn grid_column(index: u64, first_index: u64) -> u64 {
+    (index + 2).saturating_sub(first_index).max(2)
 }
 
 /// A `grid-column` value that spans the visible entries up to and including `index`.
-fn columns_through(index: u64, first: u64) -> String {
-    format!("2/{}", grid_column(index, first) + 1)
+fn columns_through(index: u64, first_index: u64) -> String {
+    format!("2/{}", grid_column(index, first_index) + 1)
 }
 
 /// The compacted prefix of a log, if it reaches the visible columns.
-fn snapshot_block(snapshot: u64, first: u64) -> impl IntoView {
-    (snapshot >= first).then(|| {
+fn snapshot_block(snapshot: u64, first_index: u64) -> impl IntoView {
+    (snapshot >= first_index).then(|| {
         let label = format!("snapshot up to {snapshot}");
         let title = label.clone();
-        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot, first) title=title>{label}</span> }
+        view! { <span role="gridcell" class="log-snapshot" style:grid-column=columns_through(snapshot, first_index) title=title>{label}</span> }
     })
 }
 
 /// The leader's view of a follower: a line up to `matchIndex` and a marker at `nextIndex`.
-fn progress_marks(matched: u64, next: u64, first: u64) -> impl IntoView {
-    let line = (matched >= first).then(|| {
-        view! { <i class="log-known" style:grid-column=columns_through(matched, first) aria-hidden="true"></i> }
+fn progress_marks(matched: u64, next: u64, first_index: u64) -> impl IntoView {
+    let line = (matched >= first_index).then(|| {
+        view! { <i class="log-known" style:grid-column=columns_through(matched, first_index) aria-hidden="true"></i> }
     });
-    let marker = (next >= first && next > matched + 1).then(|| {
-        view! { <i class="log-next" style:grid-column=grid_column(next, first).to_string() aria-hidden="true"></i> }
+    let marker = (next >= first_index && next > matched + 1).then(|| {
+        view! { <i class="log-next" style:grid-column=grid_column(next, first_index).to_string() aria-hidden="true"></i> }
     });
     (line, marker)
 }
 
 /// The node ID and log index of the event's target cell.
-fn event_cell(event: &Event) -> Option<(u32, u64)> {
+fn event_cell(event: &Event) -> Option<CellPosition> {
     // The target may be a child of the cell.
     let element = event.target()?.dyn_into::<web_sys::Element>().ok()?;
     let element = element.closest("[data-index]").ok()??;
     let index = element.get_attribute("data-index")?.parse().ok()?;
-    Some((element.get_attribute("data-node")?.parse().ok()?, index))
+    Some(CellPosition { node_id: element.get_attribute("data-node")?.parse().ok()?, index })
 }
 
 fn move_focus(event: &KeyboardEvent) {
-    let Some((_, index)) = event_cell(event) else { return };
+    let Some(CellPosition { index, .. }) = event_cell(event) else { return };
     let here = event.target().and_then(|target| target.dyn_into::<web_sys::Element>().ok());
     let Some(row) = here.and_then(|cell| cell.parent_element()) else { return };
     let (row, index) = match event.key().as_str() {

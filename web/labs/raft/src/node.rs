@@ -23,14 +23,20 @@ pub fn term_hue(term: u32) -> String {
     format!("var(--node-{})", term.saturating_sub(1) % 8 + 1)
 }
 
+#[derive(PartialEq)]
+struct ReplicaDisplay {
+    appearance: ReplicaAppearance,
+    accessible_label: String,
+}
+
 #[component]
 pub fn ReplicaMark(
     player: Player,
-    plan: Memo<ClusterLayout>,
+    layout: Memo<ClusterLayout>,
     id: u32,
-    small: bool,
+    is_thumbnail: bool,
 ) -> impl IntoView {
-    let display: Memo<Option<(ReplicaAppearance, String)>> = Memo::new(move |_| {
+    let display: Memo<Option<ReplicaDisplay>> = Memo::new(move |_| {
         player.snapshot.with(|scene| {
             replicas(player).with(|all| {
                 let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
@@ -42,35 +48,35 @@ pub fn ReplicaMark(
                 let face =
                     appearance(node, replica, membership_source(all, replica.cluster as usize));
                 let sentence = accessible_label(&face, replica, name);
-                Some((face, sentence))
+                Some(ReplicaDisplay { appearance: face, accessible_label: sentence })
             })
         })
     });
     let state = Memo::new(move |_| {
         display.with(|display| {
-            display.as_ref().map_or(ReplicaState::NonMember, |display| display.0.state)
+            display.as_ref().map_or(ReplicaState::NonMember, |display| display.appearance.state)
         })
     });
     let removed = Memo::new(move |_| {
-        display.with(|display| display.as_ref().is_some_and(|display| display.0.removed))
+        display.with(|display| display.as_ref().is_some_and(|display| display.appearance.removed))
     });
     let name = Memo::new(move |_| {
         display.with(|display| {
-            display.as_ref().map(|display| display.0.name.clone()).unwrap_or_default()
+            display.as_ref().map(|display| display.appearance.name.clone()).unwrap_or_default()
         })
     });
     let term = Memo::new(move |_| {
-        display.with(|display| display.as_ref().map_or(0, |display| display.0.term))
+        display.with(|display| display.as_ref().map_or(0, |display| display.appearance.term))
     });
-    let at = Memo::new(move |_| plan.with(|plan| plan.marks.get(&id).copied().unwrap_or_default()));
+    let at = Memo::new(move |_| layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default()));
     let radius = Memo::new(move |_| at.get().1);
     let spot = Memo::new(move |_| {
-        plan.with(|plan| {
-            let place = plan.storage.iter().position(|one| *one == id)?;
-            plan.geometry.nodes.get(place).copied()
+        layout.with(|layout| {
+            let place = layout.storage.iter().position(|one| *one == id)?;
+            layout.geometry.nodes.get(place).copied()
         })
     });
-    let has_labels = Memo::new(move |_| !small && plan.with(|plan| plan.geometry.show_labels));
+    let has_labels = Memo::new(move |_| !is_thumbnail && layout.with(|layout| layout.geometry.show_labels));
     let chosen =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let choose =
@@ -88,7 +94,7 @@ pub fn ReplicaMark(
     };
     // Arcs show the remaining fraction of the election timeout or lease.
     let remaining = move |pick: fn(&ReplicaAppearance) -> Option<(u64, u64)>| {
-        let span = display.with(|display| display.as_ref().and_then(|display| pick(&display.0)));
+        let span = display.with(|display| display.as_ref().and_then(|display| pick(&display.appearance)));
         span.map_or(0.0, |(since, until)| {
             let now = player.render_time();
             until.saturating_sub(now) as f64 / until.saturating_sub(since).max(1) as f64
@@ -98,8 +104,8 @@ pub fn ReplicaMark(
     let lease = move || arc_path(radius.get() + 5.0, remaining(|face| face.lease));
     // The arrow points at the candidate that this replica voted for.
     let vote_arrow = move || {
-        let to = display.with(|display| display.as_ref().and_then(|display| display.0.vote))?;
-        let (to, _) = plan.with(|plan| plan.marks.get(&to).copied())?;
+        let to = display.with(|display| display.as_ref().and_then(|display| display.appearance.vote))?;
+        let (to, _) = layout.with(|layout| layout.marks.get(&to).copied())?;
         let (from, radius) = at.get();
         let length = from.distance(to).max(1.0);
         let (x, y) = ((to.x - from.x) / length, (to.y - from.y) / length);
@@ -115,12 +121,12 @@ pub fn ReplicaMark(
         })
     };
     let words =
-        move || display.with(|display| display.as_ref().map(|display| display.0.status.clone()));
+        move || display.with(|display| display.as_ref().map(|display| display.appearance.status.clone()));
     let faults =
-        move || display.with(|display| display.as_ref().map(|display| display.0.faults.clone()));
+        move || display.with(|display| display.as_ref().map(|display| display.appearance.faults.clone()));
     let clock = move || {
         let ahead =
-            display.with(|display| display.as_ref().map_or(0, |display| display.0.clock_offset));
+            display.with(|display| display.as_ref().map_or(0, |display| display.appearance.clock_offset));
         (ahead.unsigned_abs() >= 1_000).then(|| {
             let sign = if ahead < 0 { "−" } else { "+" };
             format!("clock {sign}{}", unit::time(ahead.unsigned_abs() as f64))
@@ -128,20 +134,20 @@ pub fn ReplicaMark(
     };
     view! {
         <g
-            class=move || format!("node replica {} {}{}", state.get().label(), state.get().css_class(), if chosen.get() { " chosen" } else { "" }) + if removed.get() { " out" } else { "" }
+            class=move || format!("node replica {} {}{}", state.get().dom_name(), state.get().css_class(), if chosen.get() { " chosen" } else { "" }) + if removed.get() { " out" } else { "" }
             data-node=move || name.get()
             data-role="replica"
-            data-state=move || state.get().label()
+            data-state=move || state.get().dom_name()
             data-term=move || term.get().to_string()
-            role=(!small).then_some("button")
-            tabindex=(!small).then_some("0")
-            aria-pressed=move || (!small).then(|| chosen.get().to_string())
+            role=(!is_thumbnail).then_some("button")
+            tabindex=(!is_thumbnail).then_some("0")
+            aria-pressed=move || (!is_thumbnail).then(|| chosen.get().to_string())
             style:transform=move || format!("translate({}px,{}px)", format_px(at.get().0.x), format_px(at.get().0.y))
             style=("--hue", move || term_hue(term.get()))
             on:click=click
             on:keydown=key
         >
-            <title>{move || display.with(|display| display.as_ref().map(|display| display.1.clone()).unwrap_or_default())}</title>
+            <title>{move || display.with(|display| display.as_ref().map(|display| display.accessible_label.clone()).unwrap_or_default())}</title>
             <circle class="node-halo" r=move || format_px(radius.get() + 9.0)></circle>
             <path class="node-disk" d=move || outline(state.get(), radius.get())></path>
             <path class="replica-wait" d=timer_arc></path>
@@ -151,9 +157,9 @@ pub fn ReplicaMark(
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px((radius.get() * 0.66).clamp(7.0, 14.0)))>
                 {move || name.with(|name| display::short_name(name).to_owned())}
             </text>
-            {(!small).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            <Badge radius=radius sign=Memo::new(move |_| match state.get().badge() {
-                "" if display.with(|display| display.as_ref().is_some_and(|display| !display.0.faults.is_empty())) => "!",
+            {(!is_thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
+            <Badge radius=radius symbol=Memo::new(move |_| match state.get().badge() {
+                "" if display.with(|display| display.as_ref().is_some_and(|display| !display.appearance.faults.is_empty())) => "!",
                 sign => sign,
             }) />
             <Show when=move || has_labels.get()>

@@ -6,18 +6,18 @@ use leptos::prelude::*;
 use shardlab_lab_raft::read_mode::ReadMode;
 use shardlab_lab_raft::view_model;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::MetricView;
+use shardlab_ui::player::session::MetricView;
 use shardlab_ui::views::chart::Tables;
 
 /// Describes the guarantee, and whether it rules out stale reads.
 fn guarantee(mode: ReadMode) -> (&'static str, bool) {
     match mode {
-        ReadMode::Log | ReadMode::Index | ReadMode::Follower => ("no stale read", true),
-        ReadMode::Lease => ("no stale read while clocks drift less than the margin", true),
-        ReadMode::Within(_) => ("no value older than the bound", false),
-        ReadMode::Session => ("one's own writes are seen", false),
-        ReadMode::Monotonic => ("never older than what one has seen", false),
-        ReadMode::Local => ("nothing", false),
+        ReadMode::Log | ReadMode::Index | ReadMode::Follower => ("linearizable", true),
+        ReadMode::Lease => ("linearizable while clock drift is within the lease margin", true),
+        ReadMode::Within(_) => ("bounded staleness", false),
+        ReadMode::Session => ("read-your-writes", false),
+        ReadMode::Monotonic => ("monotonic reads", false),
+        ReadMode::Local => ("none", false),
     }
 }
 
@@ -27,7 +27,7 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
     let metrics = player.final_metrics();
     let row = |(name, mode): &(String, ReadMode), metrics: &[MetricView]| {
         let (guaranteed, fresh) = guarantee(*mode);
-        let note = match metrics.iter().find(|it| it.matches("wrong", name) && it.value != 0) {
+        let note = match metrics.iter().find(|it| it.matches("stale-reads", name) && it.value != 0) {
             Some(stale) => &stale.formatted,
             None if fresh => "0",
             None => "0, not guaranteed",
@@ -42,7 +42,7 @@ pub fn ReadGuarantees(player: Player) -> impl IntoView {
     };
     view! {
         <Tables title="Reads: guaranteed and observed"><table class="metrics" data-role="promises">
-            <thead><tr><th scope="col">"Reads by"</th><th scope="col">"Guaranteed"</th><th scope="col">"Stale reads seen"</th></tr></thead>
+            <thead><tr><th scope="col">"Read mode"</th><th scope="col">"Guarantee"</th><th scope="col">"Stale reads observed"</th></tr></thead>
             <tbody>{move || modes.with(|modes| metrics.with(|metrics| modes.iter().map(|it| row(it, metrics)).collect_view()))}</tbody>
         </table></Tables>
     }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use web_sys::{Event, SubmitEvent};
 
 use shardlab_lab_raft::{self as raft, view_model};
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::event::EventList;
 
@@ -37,7 +37,7 @@ pub fn RequestForm(player: Player) -> impl IntoView {
         event.prevent_default();
         // The browser rejects visible fields that cannot be quoted; hidden fields are unused.
         let quote = |field: RwSignal<String>| {
-            shardlab_ui::player::fact::quote_if_needed(&field.get_untracked())
+            shardlab_ui::player::session::quote_if_needed(&field.get_untracked())
         };
         let [key, expected, value] = [key, expected, value].map(|it| quote(it).unwrap_or_default());
         let operation = match verb.get_untracked().as_str() {
@@ -65,23 +65,23 @@ pub fn RequestForm(player: Player) -> impl IntoView {
     view! {
         <form class="ask" data-role="ask" on:submit=submit>
             <Select label="Client" role_name="ask-client" options=clients value=client set_value=picked.write_only() />
-            <Select label="Does" role_name="ask-verb" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
+            <Select label="Operation" role_name="ask-verb" options=OPERATIONS.map(str::to_owned).to_vec() value=verb set_value=verb.write_only() />
             {field("Key", "ask-key", key)}
-            <Show when=move || is(&["cas"])>{field("If it holds", "ask-expected", expected)}</Show>
+            <Show when=move || is(&["cas"])>{field("Expected value", "ask-expected", expected)}</Show>
             <Show when=move || is(&["put", "cas", "append"])>{field("Value", "ask-value", value)}</Show>
             <Show when=move || is(&["get"])>
-                <Select label="By" role_name="ask-reading" options=read_modes() value=read_mode set_value=read_mode.write_only() />
+                <Select label="Read mode" role_name="ask-reading" options=read_modes() value=read_mode set_value=read_mode.write_only() />
             </Show>
             <button type="submit" class="button small main" data-role="ask-send">"Send"</button>
         </form>
         <Show when=move || !responses.with(Vec::is_empty)>
             <div class="ask-answers" data-role="ask-answers">
-                <h3>{move || format!("What {} asked and heard", client.get())}</h3>
+                <h3>{move || format!("Requests and responses of {}", client.get())}</h3>
                 <EventList player=player events=responses />
             </div>
         </Show>
         <Show when=waiting>
-            <p class="quiet" data-role="ask-waits">"Play on: an answer takes its time."</p>
+            <p class="quiet" data-role="ask-waits">"Resume playback to receive the response."</p>
         </Show>
     }
 }
@@ -114,7 +114,7 @@ fn field(label: &'static str, role: &'static str, value: RwSignal<String>) -> im
         <label>
             {label}
             <input class="field" type="text" data-role=role spellcheck="false" autocomplete="off"
-                pattern="[^\"]*" title="Anything but a quotation mark"
+                pattern="[^\"]*" title="Must not contain double quotes"
                 prop:value=move || value.get()
                 on:input=move |event: Event| value.set(event_target_value(&event))
                 on:keydown=|event| event.stop_propagation() />
@@ -132,7 +132,7 @@ fn Select(
     set_value: WriteSignal<String>,
 ) -> impl IntoView {
     let option = move |option: String| {
-        let text = if option.is_empty() { "as the store does" } else { &option }.to_owned();
+        let text = if option.is_empty() { "cluster default" } else { &option }.to_owned();
         let own = option.clone();
         view! { <option value=option prop:selected=move || value.read() == own>{text}</option> }
     };

@@ -6,7 +6,7 @@ use super::node::term_hue;
 use shardlab_layout::point::format_px;
 use shardlab_layout::timeline::TimeScale;
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::LeaderTermView;
+use shardlab_ui::player::session::LeaderTermView;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display::short_name;
 
@@ -52,7 +52,7 @@ fn band(
     let label_fits = right - left > text.chars().count() as f64 * 7.0 + 10.0;
     let duration = unit::time(until.saturating_sub(term.from.0) as f64);
     let title = format!(
-        "{}: {} leads term {} for {duration}",
+        "{}: {} is leader of term {} for {duration}",
         unit::time(term.from.0 as f64),
         term.name,
         term.term

@@ -5,7 +5,7 @@ use shardlab_lab_ring::{self as ring, view_model};
 use shardlab_ui::cluster::{TIME_SERIES_METRICS, ring_layers};
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::views::matrix;
 
 pub const UI: LabUi = LabUi {

@@ -5,7 +5,7 @@ use shardlab_lab_shards::heat::{HeatArea, HeatCell, HeatMap, HeatRow};
 use shardlab_lab_shards::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Time;
+use shardlab_ui::player::session::Time;
 use shardlab_ui::views::chart::{HeatMap, HeatMapData, HeatScale};
 use shardlab_ui::widgets::button::Button;
 
@@ -69,10 +69,10 @@ impl HeatMetric {
 }
 
 #[component]
-fn MetricButtons(what: RwSignal<HeatMetric>) -> impl IntoView {
+fn MetricButtons(metric: RwSignal<HeatMetric>) -> impl IntoView {
     let buttons = METRICS.map(|(one, label)| {
         view! {
-            <Button label=label class="small" pressed=Memo::new(move |_| what.get() == one) on_press=move |()| what.set(one) />
+            <Button label=label class="small" pressed=Memo::new(move |_| metric.get() == one) on_press=move |()| metric.set(one) />
         }
     });
     view! { <div class="button-row">{buttons.into_iter().collect_view()}</div> }
@@ -81,39 +81,39 @@ fn MetricButtons(what: RwSignal<HeatMetric>) -> impl IntoView {
 /// The heat maps in the results.
 #[component]
 pub(crate) fn Charts(player: Player) -> impl IntoView {
-    let what = RwSignal::new(HeatMetric::All);
+    let metric = RwSignal::new(HeatMetric::All);
     let clusters = player.watch_text(view_model::clusters);
     view! {
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-            <StoreChart player cluster what />
+            <StoreChart player cluster metric />
         </For>
     }
 }
 
 #[component]
-fn StoreChart(player: Player, cluster: usize, what: RwSignal<HeatMetric>) -> impl IntoView {
+fn StoreChart(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let map = player.watch(move |session| {
         view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), None)
     });
     let heat = Memo::new(move |_| {
-        map.read().as_ref().map(|map| to_chart(map, what.get())).unwrap_or_default()
+        map.read().as_ref().map(|map| to_chart(map, metric.get())).unwrap_or_default()
     });
     view! {
         <Show when=move || map.read().is_some()>
-            <div><b>{move || name.get()}</b><MetricButtons what /><HeatMap player heat /></div>
+            <div><b>{move || name.get()}</b><MetricButtons metric /><HeatMap player heat /></div>
         </Show>
     }
 }
 
-fn to_chart(map: &HeatMap, what: HeatMetric) -> HeatMapData {
+fn to_chart(map: &HeatMap, metric: HeatMetric) -> HeatMapData {
     let (unit, divisor) =
-        if what == HeatMetric::Queue { ("waiting", map.bucket_width.0) } else { (what.unit(), 1) };
+        if metric == HeatMetric::Queue { ("waiting", map.bucket_width.0) } else { (metric.unit(), 1) };
     let row =
-        |row: &HeatRow| row.counts.iter().map(|it| what.value(*it).div_ceil(divisor)).collect();
+        |row: &HeatRow| row.counts.iter().map(|it| metric.value(*it).div_ceil(divisor)).collect();
     let interval = map.bucket_width.0 as f64;
     HeatMapData {
-        title: "Shards, up to the moment shown",
+        title: "Load per shard, up to the current time",
         names: map.rows.iter().map(|row| row.name.clone()).collect(),
         rows: map.rows.iter().map(row).collect(),
         bucket_micros: interval,
@@ -125,48 +125,48 @@ fn to_chart(map: &HeatMap, what: HeatMetric) -> HeatMapData {
 /// The interactive heat maps beside the stage.
 #[component]
 pub(crate) fn HeatPanel(player: Player) -> impl IntoView {
-    let what = RwSignal::new(HeatMetric::All);
+    let metric = RwSignal::new(HeatMetric::All);
     let clusters = player.watch_text(view_model::clusters);
     view! {
-        <MetricButtons what />
+        <MetricButtons metric />
         <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
-            <StoreHeat player cluster what />
+            <StoreHeat player cluster metric />
         </For>
     }
 }
 
 #[component]
-fn StoreHeat(player: Player, cluster: usize, what: RwSignal<HeatMetric>) -> impl IntoView {
+fn StoreHeat(player: Player, cluster: usize, metric: RwSignal<HeatMetric>) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let zoom = RwSignal::new(None::<HeatArea>);
     let map = player.watch(move |session| {
         view_model::heat_map(session, cluster, (MAX_COLUMNS, MAX_ROWS), zoom.read().as_ref())
             .filter(|map| map.columns() > 0)
     });
-    let choice = HeatSelection::new(player, cluster, map, zoom);
+    let selection = HeatSelection::new(player, cluster, map, zoom);
     let label = |row: &HeatRow| view! { <li>{row.name.clone()}</li> };
-    let fallback = || view! { <p class="quiet">"Nothing was read or written yet."</p> };
+    let fallback = || view! { <p class="quiet">"No reads or writes yet."</p> };
     view! {
         <Show when=move || map.read().is_some() fallback>
             <figure class="heat" data-role="heat">
                 {move || name.get().map(|name| view! { <b>{name}</b> })}
                 <div>
                     <ol aria-hidden="true">{move || map.read().iter().flat_map(|map| &map.rows).map(label).collect_view()}</ol>
-                    <SelectionFrame choice>{move || map.read().as_ref().map(|map| heat_svg(map, what.get()))}</SelectionFrame>
+                    <SelectionFrame selection>{move || map.read().as_ref().map(|map| heat_svg(map, metric.get()))}</SelectionFrame>
                 </div>
-                <figcaption>{move || map.read().as_ref().map(|map| caption(map, what.get()))}</figcaption>
+                <figcaption>{move || map.read().as_ref().map(|map| caption(map, metric.get()))}</figcaption>
             </figure>
         </Show>
-        <SelectionDetails choice />
+        <SelectionDetails selection />
     }
 }
 
-fn heat_svg(map: &HeatMap, what: HeatMetric) -> impl IntoView + use<> {
-    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.value(*it)).max();
+fn heat_svg(map: &HeatMap, metric: HeatMetric) -> impl IntoView + use<> {
+    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| metric.value(*it)).max();
     let max = max.unwrap_or(0);
     let (width, height) = (map.columns() * CELL_SIZE.0, map.rows.len() * CELL_SIZE.1);
     let shades = (1..SHADES).map(|shade| {
-        view! { <path class=format!("heat-{shade}") d=cells(map, what, max, shade)></path> }
+        view! { <path class=format!("heat-{shade}") d=cells(map, metric, max, shade)></path> }
     });
     view! {
         <svg viewBox=format!("0 0 {width} {height}") preserveAspectRatio="none" aria-hidden="true">
@@ -190,11 +190,11 @@ fn shade(count: u64, max: u64) -> u32 {
 }
 
 /// The SVG path of all cells with one shade.
-fn cells(map: &HeatMap, what: HeatMetric, max: u64, wanted: u32) -> String {
+fn cells(map: &HeatMap, metric: HeatMetric, max: u64, wanted: u32) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
         for (x, count) in row.counts.iter().enumerate() {
-            if shade(what.value(*count), max) == wanted {
+            if shade(metric.value(*count), max) == wanted {
                 let (left, top) = (x * CELL_SIZE.0, y * CELL_SIZE.1);
                 path +=
                     &format!("M{left} {top}h{}v{}h-{}z", CELL_SIZE.0, CELL_SIZE.1 - 1, CELL_SIZE.0);
@@ -204,7 +204,7 @@ fn cells(map: &HeatMap, what: HeatMetric, max: u64, wanted: u32) -> String {
     path
 }
 
-/// A line for each move, where the new owner began to serve.
+/// A vertical line for each migration, at the time when the new owner began to serve.
 fn moves(map: &HeatMap) -> String {
     let mut path = String::new();
     for (y, row) in map.rows.iter().enumerate() {
@@ -227,58 +227,60 @@ fn edges(map: &HeatMap, width: usize) -> String {
     path
 }
 
-fn caption(map: &HeatMap, what: HeatMetric) -> String {
+fn caption(map: &HeatMap, metric: HeatMetric) -> String {
     let sum = |row: &HeatRow| {
-        what.value(row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine))
+        metric.value(row.counts.iter().copied().fold(HeatCell::default(), HeatCell::combine))
     };
     let all: u64 = map.rows.iter().map(sum).sum();
-    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| what.value(*it)).max();
+    let max = map.rows.iter().flat_map(|row| &row.counts).map(|it| metric.value(*it)).max();
     let (max, column) = (max.unwrap_or(0) as f64, unit::time(map.bucket_width.0 as f64));
     let Some(busiest) = map.rows.iter().max_by_key(|row| sum(row)) else { return String::new() };
-    if max == 0.0 && what == HeatMetric::Cpu && map.overhead.0 == 0 {
-        return "Work takes no time here. A line such as \"node message 100us\" gives it a cost."
+    if max == 0.0 && metric == HeatMetric::Cpu && map.overhead.0 == 0 {
+        return "This scenario has no CPU costs. Add a line such as \"node message 100us\" to set \
+         one."
             .to_owned();
     }
     if max == 0.0 {
-        return format!("Every cell is empty. A column is {column}.");
+        return format!("No activity. Each column spans {column}.");
     }
     let (name, busiest_total) = (&busiest.name, sum(busiest));
-    let subject = match (map.boundaries.is_empty(), what) {
-        (true, HeatMetric::Latency) => format!("{name} answers slowest, in"),
-        (false, HeatMetric::Latency) => format!("The keys from {name} on are answered slowest, in"),
+    let subject = match (map.boundaries.is_empty(), metric) {
+        (true, HeatMetric::Latency) => format!("{name} has the highest latency:"),
+        (false, HeatMetric::Latency) => format!("The range starting at {name} has the highest latency:"),
         (true, _) => format!("{name} has"),
-        (false, _) => format!("The keys from {name} on have"),
+        (false, _) => format!("The range starting at {name} has"),
     };
     let queue =
         |waited: f64| format!("{:.2} operations waiting", waited / map.bucket_width.0 as f64);
-    let amount = match what {
+    let amount = match metric {
         HeatMetric::Queue => format!(
             "the longest queue: {} on average",
             queue(busiest_total as f64 / busiest.counts.len() as f64)
         ),
         HeatMetric::Latency => {
-            format!("{} on average", unit::format_value(busiest_total as f64, what.unit()))
+            format!("{} on average", unit::format_value(busiest_total as f64, metric.unit()))
         }
         _ => {
             let share = unit::percent(busiest_total as f64 / all.max(1) as f64);
-            format!("{share} of {}", unit::format_value(all as f64, what.unit()))
+            format!("{share} of {}", unit::format_value(all as f64, metric.unit()))
         }
     };
     let lines = match map.boundaries.len() {
-        0 => "a line marks each move",
-        _ => "a region begins at each line from left to right",
+        0 => "vertical lines mark migrations",
+        _ => "horizontal lines mark region boundaries",
     };
     let strongest =
-        if what == HeatMetric::Queue { queue(max) } else { unit::format_value(max, what.unit()) };
-    let rest = match what {
+        if metric == HeatMetric::Queue { queue(max) } else { unit::format_value(max, metric.unit()) };
+    let rest = match metric {
         HeatMetric::Cpu => format!(
-            " Heartbeats, acknowledgements and all else without a key took {} so far.",
+            " Work not tied to a key, such as heartbeats and acknowledgements, has taken {}.",
             unit::time(map.overhead.0 as f64)
         ),
         _ => String::new(),
     };
     format!(
-        "{subject} {amount}.{rest} The strongest color stands for {strongest}, each fainter shade for half as much. A column is {column}; {lines}."
+        "{subject} {amount}.{rest} The strongest shade represents {strongest}, and each fainter \
+         shade half as much. Each column spans {column}; {lines}."
     )
 }
 

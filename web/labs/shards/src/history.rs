@@ -23,8 +23,8 @@ pub(crate) fn ConfigurationHistory(player: Player) -> impl IntoView {
     view! {
         {move || labels::compare_strategies(&stores.read()).map(|text| view! { <p data-role="shards-best">{text}</p> })}
         <ol id="configurations" tabindex="-1" class="configurations" data-role="configurations">
-            <For each=move || keys.get() key=|key| *key let((store, number))>
-                <Configuration player stores store number />
+            <For each=move || keys.get() key=|key| *key let((store, epoch))>
+                <Configuration player stores store epoch />
             </For>
         </ol>
     }
@@ -35,12 +35,12 @@ fn Configuration(
     player: Player,
     stores: Memo<Vec<ShardedStoreView>>,
     store: usize,
-    number: u32,
+    epoch: u32,
 ) -> impl IntoView {
     let entry = Memo::new(move |_| {
         let stores = stores.read();
         let store = stores.get(store)?;
-        let configuration = store.configurations.iter().find(|it| it.epoch == number)?;
+        let configuration = store.configurations.iter().find(|it| it.epoch == epoch)?;
         Some((store.name.clone(), configuration.clone()))
     });
     let heading = move || {
@@ -51,7 +51,7 @@ fn Configuration(
             player.seek(at);
         };
         Some(view! {
-            <b>{labels::scoped_statement(&store, &number.to_string())}</b>" "{configuration.reason}" "
+            <b>{labels::scoped_statement(&store, &epoch.to_string())}</b>" "{configuration.reason}" "
             <button type="button" class="link" on:click=seek>{unit::timestamp(at)}</button>
         })
     };
@@ -63,11 +63,11 @@ fn Configuration(
         <li data-role="configuration">
             <p>{heading}</p>
             <Show when=move || entry.read().as_ref().is_some_and(|(_, it)| !it.moves.is_empty())>
-                <Tables title="Moves">
+                <Tables title="Migrations">
                     <table class="metrics">
                         <thead><tr>
-                            <th scope="col">"Shard"</th><th scope="col">"Way"</th><th scope="col">"Size"</th>
-                            <th scope="col" title="How long nobody served it">"Dark"</th>
+                            <th scope="col">"Shard"</th><th scope="col">"From → to"</th><th scope="col">"Size"</th>
+                            <th scope="col" title="How long the shard was unavailable">"Downtime"</th>
                             <th scope="col" title="Keys that a client had to wait for, and the longest wait">"Waits"</th>
                         </tr></thead>
                         <tbody>{moves}</tbody>
@@ -82,7 +82,7 @@ fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl
     let class = if labels::migration_commands(migration).is_empty() { "" } else { "waiting" };
     let reverse = migration
         .can_revert
-        .then(|| (format!("move {} to {}", migration.shard, migration.from), "Reverse"));
+        .then(|| (format!("move {} to {}", migration.shard, migration.from), "Revert"));
     let commands = labels::migration_commands(migration)
         .iter()
         .map(|(command, label)| (format!("{command} {}", migration.shard), *label));
@@ -93,7 +93,7 @@ fn migration_row(player: Player, store: &str, migration: &MigrationView) -> impl
             focus("configurations");
             player.inject(&command);
         };
-        let said = format!("{label} the move of {}", migration.shard);
+        let said = format!("{label} migration of {}", migration.shard);
         view! { " "<button type="button" class="button small" data-role="move-order" aria-label=said on:click=act>{label}</button> }
     });
     view! {

@@ -11,68 +11,68 @@ use shardlab_layout::unit;
 
 /// Range-partitioned shards are called regions.
 #[must_use]
-pub fn shard_noun(fact: &ShardedStoreView) -> &'static str {
-    let mut tiles = fact.groups.iter().flat_map(|it| &it.tiles);
+pub fn shard_noun(store: &ShardedStoreView) -> &'static str {
+    let mut tiles = store.groups.iter().flat_map(|it| &it.tiles);
     if tiles.any(|it| it.region.is_some()) { "region" } else { "shard" }
 }
 
 #[must_use]
-pub fn title(fact: &ShardedStoreView) -> String {
-    let groups = fact.groups.iter().filter(|it| it.is_member).count();
-    let tiles = fact.groups.iter().flat_map(|it| &it.tiles);
+pub fn title(store: &ShardedStoreView) -> String {
+    let groups = store.groups.iter().filter(|it| it.is_member).count();
+    let tiles = store.groups.iter().flat_map(|it| &it.tiles);
     // A migrating shard has a tile in both groups.
     let shards = tiles.map(|it| &it.shard).collect::<BTreeSet<_>>().len();
     let s = if shards == 1 { "" } else { "s" };
     let groups = if groups == 1 { "1 group".to_owned() } else { format!("{groups} groups") };
     let size =
-        format!("{shards} {}{s} on {groups}, moves {}", shard_noun(fact), fact.strategy.keyword());
-    if fact.name.is_empty() { size } else { format!("{}: {size}", fact.name) }
+        format!("{shards} {}{s} on {groups}, {} migration", shard_noun(store), store.strategy.keyword());
+    if store.name.is_empty() { size } else { format!("{}: {size}", store.name) }
 }
 
 /// The CSS class and text of the status line.
 #[must_use]
-pub fn status(fact: &ShardedStoreView) -> (&'static str, String) {
-    let Some(last) = fact.configurations.first() else {
+pub fn status(store: &ShardedStoreView) -> (&'static str, String) {
+    let Some(last) = store.configurations.first() else {
         return ("waiting", "The controller has no leader yet".to_owned());
     };
     let head = format!("Configuration {}: {}", last.epoch, last.reason);
-    let head = match fact.rate_limit {
+    let head = match store.rate_limit {
         Some(limit) => {
-            format!("{head}. Copies take at most {}/s from each machine", unit::bytes(limit as f64))
+            format!("{head}. Migrations are limited to {}/s per machine", unit::bytes(limit as f64))
         }
         None => head,
     };
-    match fact.unavailable.as_slice() {
-        [] => ("good", format!("{head}. Every {} is served.", shard_noun(fact))),
-        [one] => ("waiting", format!("{head}. Nobody serves {one}.")),
-        several => ("waiting", format!("{head}. Nobody serves {}.", several.join(" "))),
+    match store.unavailable.as_slice() {
+        [] => ("good", format!("{head}. Every {} is available.", shard_noun(store))),
+        [shard] => ("waiting", format!("{head}. Unavailable: {shard}.")),
+        several => ("waiting", format!("{head}. Unavailable: {}.", several.join(" "))),
     }
 }
 
 #[must_use]
-pub fn group(fact: &ShardGroupView) -> String {
-    let leader = match &fact.leader {
+pub fn group(group: &ShardGroupView) -> String {
+    let leader = match &group.leader {
         Some(leader) => format!("led by {leader}"),
-        None => "nobody leads".to_owned(),
+        None => "no leader".to_owned(),
     };
-    let gone = if fact.is_member { "" } else { ", has left" };
-    format!("{leader}, configuration {}{gone}", fact.epoch)
+    let gone = if group.is_member { "" } else { ", removed" };
+    format!("{leader}, configuration {}{gone}", group.epoch)
 }
 
 /// The CSS class and description of a shard's state in one group.
 #[must_use]
-pub fn tile(fact: &ShardTile) -> (&'static str, String) {
-    let other = fact.other.as_deref().unwrap_or("another group");
-    match fact.role {
+pub fn tile(tile: &ShardTile) -> (&'static str, String) {
+    let other = tile.other.as_deref().unwrap_or("another group");
+    match tile.role {
         ShardRole::Served => ("served", "served here".to_owned()),
-        ShardRole::Awaited => ("awaited", format!("awaited from {other}")),
-        ShardRole::HandedOff => ("given", format!("given to {other}, kept until it is there")),
+        ShardRole::Awaited => ("awaited", format!("incoming from {other}")),
+        ShardRole::HandedOff => ("given", format!("handed off to {other}, retained until installed there")),
     }
 }
 
 #[must_use]
-pub fn locks(fact: &ShardTile) -> Option<String> {
-    match fact.locked.as_slice() {
+pub fn locks(tile: &ShardTile) -> Option<String> {
+    match tile.locked.as_slice() {
         [] => None,
         [one] => Some(format!("{one} locked")),
         [one, other] => Some(format!("{one} and {other} locked")),
@@ -82,24 +82,24 @@ pub fn locks(fact: &ShardTile) -> Option<String> {
 
 /// A region's key range, and its size and load.
 #[must_use]
-pub fn region(fact: &RegionView) -> (String, String) {
-    let keys = match (fact.keys.0.as_str(), fact.keys.1.as_str()) {
+pub fn region(region: &RegionView) -> (String, String) {
+    let keys = match (region.keys.0.as_str(), region.keys.1.as_str()) {
         ("", "") => "all keys".to_owned(),
         ("", next) => format!("before {next}"),
-        (first, "") => format!("from {first} on"),
+        (first, "") => format!("from {first}"),
         (first, next) => format!("{first} – {next}"),
     };
-    let old = match fact.versions {
+    let old = match region.versions {
         0 => String::new(),
         count => format!(" with {}", unit::format_value(count as f64, "old versions")),
     };
-    let requests = if fact.load == 1 { "request" } else { "requests" };
-    (keys, format!("{}{old}, {} {requests}/s", unit::bytes(fact.bytes as f64), fact.load))
+    let requests = if region.load == 1 { "request" } else { "requests" };
+    (keys, format!("{}{old}, {} {requests}/s", unit::bytes(region.bytes as f64), region.load))
 }
 
 fn phase(phase: MigrationPhase, part: u64) -> String {
     match phase {
-        MigrationPhase::Waiting => "to move".to_owned(),
+        MigrationPhase::Waiting => "pending".to_owned(),
         MigrationPhase::Copying => format!("copying {part} %"),
         MigrationPhase::CatchingUp => "catching up".to_owned(),
         MigrationPhase::Switching => "switching".to_owned(),
@@ -110,57 +110,57 @@ fn phase(phase: MigrationPhase, part: u64) -> String {
 
 /// The source or destination of a migrating shard, and the phase.
 #[must_use]
-pub fn migration_hint(fact: &ShardTile) -> Option<String> {
-    let arrow = if fact.role == ShardRole::HandedOff { '→' } else { '←' };
-    let other = fact.other.as_ref().map(|other| format!("{arrow} {other}"));
+pub fn migration_hint(tile: &ShardTile) -> Option<String> {
+    let arrow = if tile.role == ShardRole::HandedOff { '→' } else { '←' };
+    let other = tile.other.as_ref().map(|other| format!("{arrow} {other}"));
     let all: Vec<String> =
-        other.into_iter().chain(fact.phase.map(|it| phase(it.0, it.1))).collect();
+        other.into_iter().chain(tile.phase.map(|(current, percent)| phase(current, percent))).collect();
     (!all.is_empty()).then(|| all.join(", "))
 }
 
 #[must_use]
-pub fn machine(fact: &ShardMachineView) -> String {
-    let each = fact.replicas.iter().map(|it| match it.is_leader {
-        true => format!("leads {}", it.group),
+pub fn machine(machine: &ShardMachineView) -> String {
+    let each = machine.replicas.iter().map(|it| match it.is_leader {
+        true => format!("{} (leader)", it.group),
         false => it.group.clone(),
     });
-    match fact.is_up {
-        true => format!("{}: {}", fact.name, each.collect::<Vec<_>>().join(", ")),
-        false => format!("{}: off", fact.name),
+    match machine.is_up {
+        true => format!("{}: {}", machine.name, each.collect::<Vec<_>>().join(", ")),
+        false => format!("{}: down", machine.name),
     }
 }
 
 #[must_use]
-pub fn migration_summary(fact: &MigrationView) -> String {
-    let (keys, bytes) = fact.size;
+pub fn migration_summary(migration: &MigrationView) -> String {
+    let (keys, bytes) = migration.size;
     let size =
         format!("{}, {}", unit::format_value(keys as f64, "keys"), unit::bytes(bytes as f64));
-    let size = match fact.verified {
+    let size = match migration.verified {
         (false, 0) => size,
         (true, 0) => format!("{size}, verified"),
-        (false, _) => format!("a copy differed; {size}"),
-        (true, bad) => format!("{size}, copy {} verified", bad + 1),
+        (false, _) => format!("checksum mismatch; {size}"),
+        (true, bad) => format!("{size}, verified on attempt {}", bad + 1),
     };
-    match (fact.state, fact.is_unavailable, bytes) {
+    match (migration.state, migration.is_unavailable, bytes) {
         (MigrationStatus::Finished, ..) => size,
         (MigrationStatus::Cancelled, ..) => "cancelled".to_owned(),
-        (_, _, 0) => "not begun".to_owned(),
+        (_, _, 0) => "not started".to_owned(),
         (_, true, _) => format!("{size} so far"),
-        (_, false, _) => format!("{size} so far, still served"),
+        (_, false, _) => format!("{size} so far, still available"),
     }
 }
 
 /// Phase, rate and remaining time; `None` once the migration has ended.
 #[must_use]
-pub fn progress(fact: &MigrationView) -> Option<String> {
-    let part = phase(fact.phase?, fact.percent_copied);
-    match fact.state {
+pub fn progress(migration: &MigrationView) -> Option<String> {
+    let part = phase(migration.phase?, migration.percent_copied);
+    match migration.state {
         MigrationStatus::Finished | MigrationStatus::Cancelled => None,
-        MigrationStatus::Paused => Some(format!("{part}, stands still")),
+        MigrationStatus::Paused => Some(format!("{part}, paused")),
         MigrationStatus::Running => {
-            let rate = format!("{part}, {}/s", unit::bytes(fact.rate as f64));
-            Some(match fact.time_remaining {
-                Some(left) if fact.percent_copied < 100 => {
+            let rate = format!("{part}, {}/s", unit::bytes(migration.rate as f64));
+            Some(match migration.time_remaining {
+                Some(left) if migration.percent_copied < 100 => {
                     format!("{rate}, {} left", unit::time(left.0 as f64))
                 }
                 _ => rate,
@@ -175,30 +175,30 @@ pub fn scoped_statement(name: &str, statement: &str) -> String {
 }
 
 #[must_use]
-pub fn qualified_group(fact: &ShardedStoreView, group: &str) -> String {
-    if fact.name.is_empty() { group.to_owned() } else { format!("{}.{group}", fact.name) }
+pub fn qualified_group(store: &ShardedStoreView, group: &str) -> String {
+    if store.name.is_empty() { group.to_owned() } else { format!("{}.{group}", store.name) }
 }
 
 /// The last active group cannot leave.
 #[must_use]
-pub fn may_leave(fact: &ShardedStoreView, group: &ShardGroupView) -> bool {
-    group.is_member && fact.groups.iter().any(|it| it.is_member && it.name != group.name)
+pub fn may_leave(store: &ShardedStoreView, group: &ShardGroupView) -> bool {
+    group.is_member && store.groups.iter().any(|it| it.is_member && it.name != group.name)
 }
 
 /// The statement that toggles the migration rate limit, and its button label.
 #[must_use]
-pub fn throttle(fact: &ShardedStoreView) -> (String, &'static str) {
-    let (rate, label) = match fact.rate_limit {
-        None => ("100kB/s", "Limit moves to 100 kB/s"),
-        Some(_) => ("off", "Lift the limit on moves"),
+pub fn throttle(store: &ShardedStoreView) -> (String, &'static str) {
+    let (rate, label) = match store.rate_limit {
+        None => ("100kB/s", "Limit migrations to 100 kB/s"),
+        Some(_) => ("off", "Remove migration limit"),
     };
-    (scoped_statement(&fact.name, &format!("throttle-moves {rate}")), label)
+    (scoped_statement(&store.name, &format!("throttle-moves {rate}")), label)
 }
 
 /// The currently available commands, as (keyword, button label).
 #[must_use]
-pub fn migration_commands(fact: &MigrationView) -> &'static [(&'static str, &'static str)] {
-    match fact.state {
+pub fn migration_commands(migration: &MigrationView) -> &'static [(&'static str, &'static str)] {
+    match migration.state {
         MigrationStatus::Running => &[("pause-move", "Pause"), ("cancel-move", "Cancel")],
         MigrationStatus::Paused => &[("resume-move", "Resume"), ("cancel-move", "Cancel")],
         MigrationStatus::Cancelled | MigrationStatus::Finished => &[],
@@ -207,16 +207,16 @@ pub fn migration_commands(fact: &MigrationView) -> &'static [(&'static str, &'st
 
 /// How many keys clients had to wait for, and how long.
 #[must_use]
-pub fn waits(fact: &MigrationView) -> String {
-    match fact.waits {
+pub fn waits(migration: &MigrationView) -> String {
+    match migration.waits {
         (0, _) => "none".to_owned(),
         (count, longest) => format!("{count}, up to {}", unit::time(longest.0 as f64)),
     }
 }
 
 /// The longest time that a completed migration made a key unavailable, in microseconds.
-fn longest_unavailability(fact: &ShardedStoreView) -> Option<u64> {
-    let moves = fact.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
+fn longest_unavailability(store: &ShardedStoreView) -> Option<u64> {
+    let moves = store.configurations.iter().flat_map(|it| &it.moves).filter(|it| it.is_done);
     moves.map(|it| it.downtime.max(it.waits.1).0).max()
 }
 
@@ -236,21 +236,21 @@ pub fn compare_strategies(stores: &[ShardedStoreView]) -> Option<String> {
         .map(|(time, store)| format!("{} with {}", store.name, unit::time(*time as f64)))
         .collect();
     let why = match best.strategy {
-        MigrationStrategy::StopCopy => "little had to be copied after its old owner stopped",
+        MigrationStrategy::StopCopy => "there was little data to copy after the source stopped serving",
         MigrationStrategy::CatchUp => {
-            "it copied while the old owner served, and only the last writes came after that"
+            "the source kept serving during the copy and paused only for the final writes"
         }
         MigrationStrategy::OnDemand => {
-            "its new owner served at once, and fetched what clients asked for"
+            "the destination served immediately and fetched keys on demand"
         }
         MigrationStrategy::DualWrite => {
-            "both owners had each write, and nothing was to be caught up"
+            "writes went to both source and destination, so no catch-up was needed"
         }
-        MigrationStrategy::AtomicSlot => "writes waited until the stream was through",
+        MigrationStrategy::AtomicSlot => "writes were paused only while the replication stream drained",
     };
     let time = unit::time(*least as f64);
     Some(format!(
-        "Shortest in the dark: {} with {time}, as {why}. Then {}.",
+        "Shortest downtime: {} with {time}, because {why}. Others: {}.",
         best.name,
         others.join(", ")
     ))
@@ -261,7 +261,7 @@ mod tests {
     use super::*;
     use shardlab_lab_shards::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
-    use shardlab_ui::player::fact::Session;
+    use shardlab_ui::player::session::Session;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
@@ -274,18 +274,18 @@ mod tests {
         let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         let mut at = |millis: u64| {
-            session.seek(shardlab_ui::player::fact::Time(millis * 1_000));
-            let fact = view_model::store(&session, 0).expect("it is there");
+            session.seek(shardlab_ui::player::session::Time(millis * 1_000));
+            let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
             let all = fact.configurations.into_iter().flat_map(|it| it.moves);
-            all.last().expect("a shard moves")
+            all.last().expect("a migration exists")
         };
         let going = at(1_400);
-        let label = progress(&going).expect("it is under way");
+        let label = progress(&going).expect("the migration is running");
         assert!(label.contains(" left") && label.contains("/s"), "{label}");
         assert!(label.starts_with("copying "), "{label}");
         assert_eq!(migration_commands(&going)[0], ("pause-move", "Pause"));
         let paused = at(1_900);
-        assert!(progress(&paused).is_some_and(|label| label.ends_with("stands still")));
+        assert!(progress(&paused).is_some_and(|label| label.ends_with("paused")));
         assert_eq!(migration_commands(&paused)[0], ("resume-move", "Resume"));
         let done = at(4_000);
         assert_eq!((progress(&done), migration_commands(&done).len()), (None, 0));
@@ -298,11 +298,11 @@ mod tests {
         let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         session.seek(session.end());
-        let fact = view_model::store(&session, 0).expect("it is there");
-        assert_eq!(title(&fact), "a: 6 shards on 3 groups, moves stop-copy");
+        let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
+        assert_eq!(title(&fact), "a: 6 shards on 3 groups, stop-copy migration");
         let (class, label) = status(&fact);
         assert_eq!(class, "good");
-        assert!(label.starts_with("Configuration 3: g3 is ready for its share"), "{label}");
+        assert!(label.starts_with("Configuration 3: g3 is ready to receive shards"), "{label}");
         assert_eq!(fact.configurations[0].moves.len(), 2);
         let tiles: usize = fact.groups.iter().map(|it| it.tiles.len()).sum();
         assert_eq!((fact.groups.len(), tiles, fact.machines.len()), (3, 6, 7));
@@ -316,8 +316,8 @@ mod tests {
         let shown = |text: &str, at: u64| {
             let mut session = Session::open(LABS, text);
             while !session.compute(10_000) {}
-            session.seek(shardlab_ui::player::fact::Time(at * 1_000));
-            let fact = view_model::store(&session, 0).expect("it is there");
+            session.seek(shardlab_ui::player::session::Time(at * 1_000));
+            let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
             let of = |group: &ShardGroupView| {
                 let tiles = group.tiles.iter().filter_map(|it| Some((&it.shard, locks(it)?)));
                 tiles
@@ -328,7 +328,7 @@ mod tests {
         };
         let all = [800, 1_080, 1_250, 1_900, 2_400].map(|at| shown(text, at));
         assert_eq!(all, ["", "g1 s0: x locked", "g1 s1: x locked", "g2 s1: x locked", ""]);
-        assert_eq!(shown(&format!("{text}bug split-unlocks"), 1_250), "");
+        assert_eq!(shown(&format!("{text}bug split-loses-locks"), 1_250), "");
     }
 
     #[test]
@@ -337,14 +337,14 @@ mod tests {
         let mut session = Session::open(LABS, text);
         while !session.compute(10_000) {}
         session.seek(session.end());
-        let fact = view_model::store(&session, 0).expect("it is there");
-        assert_eq!(title(&fact), "1 region on 2 groups, moves stop-copy");
-        assert!(status(&fact).1.ends_with("Every region is served."));
+        let fact = view_model::store(&session, 0).expect("cluster 0 is a sharded store");
+        assert_eq!(title(&fact), "1 region on 2 groups, stop-copy migration");
+        assert!(status(&fact).1.ends_with("Every region is available."));
         let label = |first: &str, next: &str| {
             let keys = (first.to_owned(), next.to_owned());
             region(&RegionView { keys, bytes: 2_000, load: 7, versions: 0 }).0
         };
         assert_eq!([label("", ""), label("", "m")], ["all keys", "before m"]);
-        assert_eq!([label("m", ""), label("c", "m")], ["from m on", "c – m"]);
+        assert_eq!([label("m", ""), label("c", "m")], ["from m", "c – m"]);
     }
 }

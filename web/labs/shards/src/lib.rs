@@ -13,25 +13,25 @@ use shardlab_lab_shards::fact::{ShardGroupView, ShardMachineView, ShardTile, Sha
 use shardlab_lab_shards::{Process, view_model};
 use shardlab_layout::yardstick::{ComparisonSpec, REQUEST_COMPARISON};
 use shardlab_ui::lab::{LabUi, Panel};
-use shardlab_ui::player::fact::{MessageClass, Session};
+use shardlab_ui::player::session::{MessageClass, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| view! { <StorePanel player cluster is_thumbnail /> }.into_any()),
     legend: &LEGEND,
     charts: |player| view! { <heat::Charts player /> }.into_any(),
     time_series: &["latency", "throughput", "failed"],
     panels: &[
         Panel {
             name: "configurations",
-            title: "Configurations and moves",
+            title: "Configurations and migrations",
             open: true,
             view: |player, _| view! { <history::ConfigurationHistory player /> }.into_any(),
         },
         Panel {
             name: "heat",
-            title: "Busy shards and keys over time",
+            title: "Load heat map",
             open: true,
             view: |player, _| view! { <heat::HeatPanel player /> }.into_any(),
         },
@@ -47,8 +47,8 @@ pub const UI: LabUi = LabUi {
         "shard-sent",
         "shard-installed",
         "shard-deleted",
-        "region-cut",
-        "region-joined",
+        "region-split",
+        "region-merged",
         "move-cancelled",
         "adopted",
         "leader",
@@ -62,12 +62,12 @@ pub const UI: LabUi = LabUi {
 
 const MIGRATION_METRICS: ComparisonSpec = ComparisonSpec {
     primary: &[
-        ("dark-time", "dark shard"),
-        ("key-dark", "dark key"),
+        ("shard-downtime", "shard downtime"),
+        ("key-downtime", "key downtime"),
         ("p99", "p99"),
-        ("throughput", "answers"),
+        ("throughput", "throughput"),
         ("shard-bytes", "copied"),
-        ("turned-away", "refused"),
+        ("wrong-shard-errors", "rejected"),
     ],
     applies_without_workload: true,
     ..REQUEST_COMPARISON
@@ -78,13 +78,13 @@ const LEGEND: [(MessageClass, &str); 5] = [
     (MessageClass::Response, "response"),
     (MessageClass::Data, "entries"),
     (MessageClass::Control, "configuration"),
-    (MessageClass::Bulk, "a shard"),
+    (MessageClass::Bulk, "shard data"),
 ];
 
 #[component]
-fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
+fn StorePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let store = player.watch(move |session| view_model::store(session, cluster));
-    let picked = RwSignal::new(None);
+    let selected_shard = RwSignal::new(None);
     let group_indices = move || 0..store.read().as_ref().map_or(0, |store| store.groups.len());
     let machines = Memo::new(move |_| {
         store.read().as_ref().map(|store| store.machines.clone()).unwrap_or_default()
@@ -92,18 +92,18 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
     let noun = Memo::new(move |_| store.read().as_ref().map_or("shard", labels::shard_noun));
     view! {
         <section class="sheet sharded" data-sheet="shards">
-            {move || store.read().as_ref().map(|store| overview(player, cluster, store, small))}
+            {move || store.read().as_ref().map(|store| overview(player, cluster, store, is_thumbnail))}
             <ul class="shard-groups" aria-label="Groups with their shards">
                 <For each=group_indices key=|index| *index let:index>
-                    <Group player store index picked small />
+                    <Group player store index selected_shard is_thumbnail />
                 </For>
             </ul>
-            {(!small).then(|| view! {
-                <h4>"Machines, each with its replicas of groups"</h4>
+            {(!is_thumbnail).then(|| view! {
+                <h4>"Machines and their replicas"</h4>
                 <ul class="hosts" aria-label="Machines with their replicas">
                     {move || machines.read().iter().map(|it| machine(player, it)).collect_view()}
                 </ul>
-                <p class="quiet">"A filled mark leads its group. Choose a "{noun}" to move it."</p>
+                <p class="quiet">"Filled replicas are group leaders. Select a "{noun}" to move it."</p>
                 <network::NetworkDiagram player cluster />
             })}
         </section>
@@ -114,19 +114,19 @@ fn overview(
     player: Player,
     cluster: usize,
     store: &ShardedStoreView,
-    small: bool,
+    is_thumbnail: bool,
 ) -> impl IntoView + use<> {
     let (class, status) = labels::status(store);
     view! {
         <h3>{labels::title(store)}</h3>
         <p class=format!("state {class}") data-role="shards-state">{status}</p>
-        {(!small).then(|| toolbar(player, cluster, store))}
-        {(!small && !store.reasons.is_empty()).then(|| view! {
-            <ul class="reasons" aria-label="Why the controller leaves things as they are" data-role="shards-reasons">
+        {(!is_thumbnail).then(|| toolbar(player, cluster, store))}
+        {(!is_thumbnail && !store.reasons.is_empty()).then(|| view! {
+            <ul class="reasons" aria-label="Reasons for not rebalancing" data-role="shards-reasons">
                 {store.reasons.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}
             </ul>
         })}
-        {(!small).then(|| view! { <h4>{format!("Groups of replicas, each with the {}s that it serves", labels::shard_noun(store))}</h4> })}
+        {(!is_thumbnail).then(|| view! { <h4>{format!("Replica groups and their {}s", labels::shard_noun(store))}</h4> })}
     }
 }
 
@@ -138,7 +138,7 @@ fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl Int
     let (command, label) = labels::throttle(store);
     view! {
         <div class="button-row">
-            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add a machine with a group"</button>
+            <button type="button" class="button small" data-role="add-machine" on:click=add>"Add machine and group"</button>
             <button type="button" class="button small" data-role="throttle" on:click=move |_| player.inject(&command)>{label}</button>
         </div>
     }
@@ -147,7 +147,8 @@ fn toolbar(player: Player, cluster: usize, store: &ShardedStoreView) -> impl Int
 /// The shard that is to be moved.
 type SelectedShard = RwSignal<Option<String>>;
 
-/// A group's button. Moving and leaving share one element, which keeps focus when the action changes.
+/// The action of a group's button: move the selected shard there, or remove the group. Both use
+/// the same element, so that it keeps focus when the action changes.
 #[derive(Clone, PartialEq)]
 struct GroupAction {
     command: String,
@@ -159,9 +160,9 @@ impl GroupAction {
     fn new(
         store: &ShardedStoreView,
         group: &ShardGroupView,
-        picked: Option<String>,
+        selected_shard: Option<String>,
     ) -> Option<Self> {
-        let shard = picked
+        let shard = selected_shard
             .filter(|shard| group.is_member && group.tiles.iter().all(|tile| tile.shard != *shard));
         let command = match &shard {
             Some(shard) => {
@@ -175,14 +176,14 @@ impl GroupAction {
         Some(Self { command, shard })
     }
 
-    fn button(self, player: Player, group: &str, picked: SelectedShard) -> impl IntoView + use<> {
+    fn button(self, player: Player, group: &str, selected_shard: SelectedShard) -> impl IntoView + use<> {
         let (role, text, label) = match &self.shard {
             Some(shard) => ("move-shard", format!("Move {shard} here"), None),
-            None => ("group-leave", "Leave".to_owned(), Some(format!("Let {group} leave"))),
+            None => ("group-leave", "Remove".to_owned(), Some(format!("Remove {group}"))),
         };
         let on_click = move |_| {
             if self.shard.is_some() {
-                picked.set(None);
+                selected_shard.set(None);
             }
             player.inject(&self.command);
         };
@@ -196,58 +197,58 @@ fn Group(
     player: Player,
     store: Memo<Option<ShardedStoreView>>,
     index: usize,
-    picked: SelectedShard,
-    small: bool,
+    selected_shard: SelectedShard,
+    is_thumbnail: bool,
 ) -> impl IntoView {
     let state = Memo::new(move |_| {
         let store = store.read();
         let store = store.as_ref()?;
         let group = store.groups.get(index)?;
-        Some((group.clone(), GroupAction::new(store, group, picked.get()).filter(|_| !small)))
+        Some((group.clone(), GroupAction::new(store, group, selected_shard.get()).filter(|_| !is_thumbnail)))
     });
-    move || state.get().map(|(group, action)| group_view(player, &group, action, picked, small))
+    move || state.get().map(|(group, action)| group_view(player, &group, action, selected_shard, is_thumbnail))
 }
 
 fn group_view(
     player: Player,
     group: &ShardGroupView,
     action: Option<GroupAction>,
-    picked: SelectedShard,
-    small: bool,
+    selected_shard: SelectedShard,
+    is_thumbnail: bool,
 ) -> impl IntoView + use<> {
-    let button = action.map(|action| action.button(player, &group.name, picked));
-    let tiles = group.tiles.iter().map(|it| tile(it, picked, small));
+    let button = action.map(|action| action.button(player, &group.name, selected_shard));
+    let tiles = group.tiles.iter().map(|it| tile(it, selected_shard, is_thumbnail));
     view! {
         <li data-role="shard-group" data-group=group.name.clone() class:gone=!group.is_member>
             <b>{group.name.clone()}</b>
-            {(!small).then(|| view! { <small>{labels::group(group)}</small> })}
+            {(!is_thumbnail).then(|| view! { <small>{labels::group(group)}</small> })}
             <span class="tiles">{tiles.collect_view()}{button}</span>
         </li>
     }
 }
 
-fn tile(fact: &ShardTile, picked: SelectedShard, small: bool) -> impl IntoView + use<> {
+fn tile(fact: &ShardTile, selected_shard: SelectedShard, is_thumbnail: bool) -> impl IntoView + use<> {
     let (class, label) = labels::tile(fact);
     let class = format!("tile {class}");
     let shard = fact.shard.clone();
     let content = view! {
         {shard.clone()}
         {labels::migration_hint(fact).map(|way| view! { <small>{way}</small> })}
-        {fact.region.as_ref().filter(|_| !small).map(labels::region).map(|(keys, weight)| view! {
+        {fact.region.as_ref().filter(|_| !is_thumbnail).map(labels::region).map(|(keys, weight)| view! {
             <small data-role="region">{keys}<br/>{weight}</small>
         })}
         {labels::locks(fact).map(|locks| view! { <small class="locks" data-role="locks">{locks}</small> })}
         <span class="hidden-words">{label.clone()}</span>
     };
-    if small {
+    if is_thumbnail {
         return Either::Left(view! { <span class=class title=label>{content}</span> });
     }
-    let is_picked = picked.with(|it| it.as_ref() == Some(&shard));
+    let is_picked = selected_shard.with(|it| it.as_ref() == Some(&shard));
     let pick = {
         let shard = shard.clone();
         move |event: web_sys::MouseEvent| {
             event.stop_propagation();
-            picked.set((!is_picked).then(|| shard.clone()));
+            selected_shard.set((!is_picked).then(|| shard.clone()));
         }
     };
     Either::Right(view! {
@@ -263,7 +264,7 @@ fn machine(player: Player, fact: &ShardMachineView) -> impl IntoView + use<> {
     };
     let replicas = fact.replicas.iter().map(|it| {
         let group = if fact.is_controller { "controller".to_owned() } else { it.group.clone() };
-        view! { <span class="replica" class:leads=it.is_leader>{group}{it.is_leader.then(|| view! { <span class="hidden-words">" leads"</span> })}</span> }
+        view! { <span class="replica" class:leads=it.is_leader>{group}{it.is_leader.then(|| view! { <span class="hidden-words">" leader"</span> })}</span> }
     });
     let drain = fact.is_drained.map(|is_drained| {
         let (command, label) = if is_drained { ("undrain", "Undrain") } else { ("drain", "Drain") };
@@ -275,7 +276,7 @@ fn machine(player: Player, fact: &ShardMachineView) -> impl IntoView + use<> {
             <button type="button" class="machine" class:off=!fact.is_up data-role="machine" data-node=fact.name.clone()
                 title=labels::machine(fact) on:click=choose>
                 <b>{fact.name.clone()}</b>
-                {(!fact.is_up).then(|| view! { <small>"off"</small> })}
+                {(!fact.is_up).then(|| view! { <small>"down"</small> })}
                 {(fact.is_drained == Some(true)).then(|| view! { <small>"drained"</small> })}
                 {replicas.collect_view()}
             </button>

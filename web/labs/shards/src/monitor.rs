@@ -23,17 +23,17 @@ pub(crate) fn Monitor(player: Player) -> impl IntoView {
 fn Gauges(player: Player, cluster: usize) -> impl IntoView {
     let name = player.watch_text(move |session| view_model::name(session, cluster));
     let readings = player.watch(move |session| view_model::readings(session, cluster));
-    let fallback = || view! { <p class="quiet">"Gauges are read once a second."</p> };
+    let fallback = || view! { <p class="quiet">"Gauges are sampled once per second."</p> };
     view! {
         <Show when=move || !readings.read().is_empty() fallback>
             {move || name.get().map(|name| view! { <b>{name}</b> })}
             <Tables title="Gauges">
                 <table class="metrics gauges">
-                    <thead><tr><th scope="col">"Gauge"</th><th scope="col">"Each second"</th><th scope="col">"Now"</th></tr></thead>
+                    <thead><tr><th scope="col">"Gauge"</th><th scope="col">"History"</th><th scope="col">"Now"</th></tr></thead>
                     <tbody>{move || gauge_rows(&readings.read())}</tbody>
                 </table>
             </Tables>
-            <ul class="reasons" aria-label="Alerts, the newest first" data-role="alerts">{move || alert_items(player, &readings.read())}</ul>
+            <ul class="reasons" aria-label="Alerts, newest first" data-role="alerts">{move || alert_items(player, &readings.read())}</ul>
         </Show>
     }
 }
@@ -42,7 +42,7 @@ fn gauge_rows(readings: &[GaugeSample]) -> impl IntoView + use<> {
     let last = readings.last().copied().unwrap_or_default();
     let rows = GAUGES.iter().enumerate().map(|(at, gauge)| {
         let limit = match at {
-            MIGRATION_RATE => "alerts if unthrottled in a busy time".to_owned(),
+            MIGRATION_RATE => "alerts if unthrottled under high load".to_owned(),
             _ => format!("alerts above {}", (gauge.to_number)(gauge.threshold).format()),
         };
         let value = (gauge.to_number)(last.values[at]).format();
@@ -82,7 +82,7 @@ fn sparkline(readings: &[GaugeSample], at: usize) -> impl IntoView + use<> {
     }
     let [normal, alert] = bars;
     view! {
-        <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img" aria-label=format!("at most {}", (gauge.to_number)(max).format())>
+        <svg viewBox=format!("0 0 {count} 100") preserveAspectRatio="none" role="img" aria-label=format!("maximum {}", (gauge.to_number)(max).format())>
             <path d=normal></path>
             <path class="above" d=alert></path>
             <path class="limit" d=format!("M0 {}h{count}", 100 - height(gauge.threshold))></path>

@@ -7,7 +7,7 @@ use shardlab_ui::cluster::clients::InnerNodes;
 use shardlab_ui::cluster::layout::ClusterLayout;
 use shardlab_ui::cluster::messages::MessageMarks;
 use shardlab_ui::cluster::partitions::PartitionLines;
-use shardlab_ui::player::fact::PowerState;
+use shardlab_ui::player::session::PowerState;
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::display;
 use shardlab_ui::widgets::measure::use_element_size;
@@ -25,33 +25,33 @@ pub(crate) fn NetworkDiagram(player: Player, cluster: usize) -> impl IntoView {
         width: size.get().0.clamp(MIN_WIDTH, MAX_FRAME.width),
         ..MAX_FRAME
     });
-    let plan = ClusterLayout::watch(player, cluster, frame, true);
+    let layout = ClusterLayout::watch(player, cluster, frame, true);
     view! {
-        <div class="wires-place" node_ref=node><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines, and messages on their way" data-role="wires">
-            <PartitionLines player=player plan=plan />
-            <InnerNodes player=player plan=plan small=false />
-            <MessageMarks bare=true player=player plan=plan small=false />
-            <For each=move || plan.with(|plan| plan.storage.clone()) key=|id| *id let:id>
-                <Machine player plan id />
+        <div class="wires-place" node_ref=node><svg class="wires" width=move || format_px(frame.get().width) height=format_px(MAX_FRAME.height) role="group" aria-label="Machines and messages in flight" data-role="wires">
+            <PartitionLines player=player layout=layout />
+            <InnerNodes player=player layout=layout thumbnail=false />
+            <MessageMarks without_canvas=true player=player layout=layout thumbnail=false />
+            <For each=move || layout.with(|layout| layout.storage.clone()) key=|id| *id let:id>
+                <Machine player layout id />
             </For>
         </svg></div>
     }
 }
 
 #[component]
-fn Machine(player: Player, plan: Memo<ClusterLayout>, id: u32) -> impl IntoView {
+fn Machine(player: Player, layout: Memo<ClusterLayout>, id: u32) -> impl IntoView {
     let details = player.watch_snapshot(move |scene| {
         let node = scene.nodes.iter().find(|node| node.id.0 == id)?;
         Some((node.name.clone(), node.power == PowerState::Up, display::describe_node(node)))
     });
     let name = move || {
-        details.with(|details| details.as_ref().map_or_else(String::new, |it| it.0.clone()))
+        details.with(|details| details.as_ref().map_or_else(String::new, |(name, ..)| name.clone()))
     };
-    let is_up = move || details.with(|details| details.as_ref().is_none_or(|it| it.1));
+    let is_up = move || details.with(|details| details.as_ref().is_none_or(|(_, is_up, _)| *is_up));
     let label = move || {
-        details.with(|details| details.as_ref().map_or_else(String::new, |it| it.2.clone()))
+        details.with(|details| details.as_ref().map_or_else(String::new, |(.., label)| label.clone()))
     };
-    let at = Memo::new(move |_| plan.with(|plan| plan.marks.get(&id).copied().unwrap_or_default()));
+    let at = Memo::new(move |_| layout.with(|layout| layout.marks.get(&id).copied().unwrap_or_default()));
     let chosen = move || player.is_selected(&SelectedItem::Node(name()));
     let click = move |event: MouseEvent| {
         event.stop_propagation();
@@ -64,7 +64,7 @@ fn Machine(player: Player, plan: Memo<ClusterLayout>, id: u32) -> impl IntoView 
             player.select(SelectedItem::Node(name()), event.shift_key());
         }
     };
-    let hue = move || format!("var(--node-{})", plan.with(|plan| plan.hue(id)));
+    let hue = move || format!("var(--node-{})", layout.with(|layout| layout.hue(id)));
     view! {
         <g
             class="node"

@@ -46,11 +46,11 @@ impl HeatSelection {
         // Pause, or the map would change during selection.
         self.player.pause();
         let Some(map) = self.map.get_untracked() else { return };
-        let ([first, last], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
+        let ([anchor, last], size) = (self.corners.get_value(), [map.columns(), map.rows.len()]);
         let next = [0, 1].map(|axis| cell(axis, last[axis], size[axis]).min(size[axis] - 1));
-        let first = if extend { [0, 1].map(|axis| first[axis].min(size[axis] - 1)) } else { next };
-        self.corners.set_value([first, next]);
-        let area = map.area(first, next);
+        let anchor = if extend { [0, 1].map(|axis| anchor[axis].min(size[axis] - 1)) } else { next };
+        self.corners.set_value([anchor, next]);
+        let area = map.area(anchor, next);
         if self.area.get_untracked() != area {
             self.area.set(area);
         }
@@ -99,10 +99,10 @@ impl HeatSelection {
 
 /// Wraps a heat map so that its cells can be selected with the pointer or keyboard.
 #[component]
-pub(crate) fn SelectionFrame(choice: HeatSelection, children: Children) -> impl IntoView {
+pub(crate) fn SelectionFrame(selection: HeatSelection, children: Children) -> impl IntoView {
     let outline = move || {
-        let area = choice.area.get()?;
-        let map = choice.map.read();
+        let area = selection.area.get()?;
+        let map = selection.map.read();
         let map = map.as_ref()?;
         let [columns, rows] = map.cells(&area);
         let percent =
@@ -114,10 +114,11 @@ pub(crate) fn SelectionFrame(choice: HeatSelection, children: Children) -> impl 
     };
     view! {
         <div class="heat-frame" data-role="heat-frame" tabindex="0" role="application"
-            aria-label="Heat map. Arrows choose a cell, with Shift several; Enter zooms in, Escape out."
-            on:keydown=move |event| choice.on_key(&event)
-            on:pointerdown=move |event| choice.on_pointer(&event, event.shift_key())
-            on:pointermove=move |event| if event.buttons() == 1 { choice.on_pointer(&event, true) }>
+            aria-label="Heat map. Arrow keys select a cell, Shift extends the selection, Enter \
+             zooms in and Escape zooms out."
+            on:keydown=move |event| selection.on_key(&event)
+            on:pointerdown=move |event| selection.on_pointer(&event, event.shift_key())
+            on:pointermove=move |event| if event.buttons() == 1 { selection.on_pointer(&event, true) }>
             {children()}{outline}
         </div>
     }
@@ -125,8 +126,8 @@ pub(crate) fn SelectionFrame(choice: HeatSelection, children: Children) -> impl 
 
 /// Zoom buttons and the slowest operations in the selected cells.
 #[component]
-pub(crate) fn SelectionDetails(choice: HeatSelection) -> impl IntoView {
-    let HeatSelection { player, cluster, zoom, area, .. } = choice;
+pub(crate) fn SelectionDetails(selection: HeatSelection) -> impl IntoView {
+    let HeatSelection { player, cluster, zoom, area, .. } = selection;
     // Scanning the trace is too slow to repeat on every revision.
     let operations = Memo::new(move |_| {
         let Some(area) = area.get() else { return view_model::Operations::default() };
@@ -136,16 +137,16 @@ pub(crate) fn SelectionDetails(choice: HeatSelection) -> impl IntoView {
     let status = move || match (area.get(), zoom.get()) {
         (Some(area), _) => selection_summary(&area, operations.read().count),
         (None, Some(zoom)) => format!("{}.", area_label(&zoom)),
-        (None, None) => "Choose cells to see their operations.".to_owned(),
+        (None, None) => "Select cells to see their operations.".to_owned(),
     };
     let events = Memo::new(move |_| operations.read().slowest.clone());
     view! {
         <p class="quiet" role="status" data-role="heat-chosen">{status}</p>
         <div class="button-row">
-            <Button label="Zoom in" class="small" role_name="heat-in" disabled=Signal::derive(move || area.read().is_none())
-                on_press=move |()| choice.zoom_to(area.get_untracked()) />
-            <Button label="Zoom out" class="small" role_name="heat-out" disabled=Signal::derive(move || zoom.read().is_none())
-                on_press=move |()| choice.zoom_to(None) />
+            <Button label="Zoom in" class="small" data_role="heat-in" disabled=Signal::derive(move || area.read().is_none())
+                on_press=move |()| selection.zoom_to(area.get_untracked()) />
+            <Button label="Zoom out" class="small" data_role="heat-out" disabled=Signal::derive(move || zoom.read().is_none())
+                on_press=move |()| selection.zoom_to(None) />
         </div>
         <div data-role="heat-operations"><EventList player events /></div>
     }
@@ -168,11 +169,11 @@ fn area_label(area: &HeatArea) -> String {
 
 fn selection_summary(area: &HeatArea, count: usize) -> String {
     let many = match count {
-        0 => "no operation was open".to_owned(),
-        1 => "1 operation was open".to_owned(),
+        0 => "no operations in flight".to_owned(),
+        1 => "1 operation in flight".to_owned(),
         _ => {
             format!(
-                "{} operations were open; the slowest are listed",
+                "{} operations in flight; the slowest are listed",
                 unit::with_commas(count as u64)
             )
         }

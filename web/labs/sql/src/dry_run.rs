@@ -1,7 +1,8 @@
 //! Dry runs of slow statements, with progress and cancellation.
 //!
-//! A statement in the page's own run cannot be interrupted, so a worker tries it first. If the
-//! statement is already in the scenario, the run halts before it and the worker runs the scenario.
+//! The simulation runs on the browser's main thread, where a statement cannot be interrupted, so a
+//! web worker executes a slow statement first. If the statement is already in the scenario, the
+//! simulation halts before it and the worker runs the whole scenario.
 
 use leptos::either::Either;
 use leptos::prelude::*;
@@ -9,7 +10,7 @@ use leptos::prelude::*;
 use shardlab_lab_sql::dry_run::DEFAULT_WORK_LIMIT;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_worker::Worker;
 use shardlab_worker::dry_run::{DryRunJob, DryRunResponse, Outcome, Statement};
 
@@ -21,8 +22,8 @@ pub struct SlowStatement {
     pub statements: usize,
 }
 
-const NOT_RUN: &str = "This statement takes long, and it could not be tried in a worker.";
-const BLOCKS_PAGE: &str = "In the run on this page, it holds the page";
+const NOT_RUN: &str = "This statement is slow, and the dry run could not be started.";
+const BLOCKS_PAGE: &str = "Running it here will block the page";
 
 fn describe(response: DryRunResponse) -> Option<String> {
     let time = unit::time(response.elapsed_ms * 1000.0);
@@ -31,20 +32,21 @@ fn describe(response: DryRunResponse) -> Option<String> {
     Some(match response.outcome? {
         Outcome::NotRun => format!("{NOT_RUN} {BLOCKS_PAGE}."),
         Outcome::Succeeded(summary) => format!(
-            "A copy of the shards answers: {}. That took {cost}. {BLOCKS_PAGE} several times as long.",
+            "Dry run succeeded after {cost}: {}. {BLOCKS_PAGE} for several times as long.",
             truncate(summary)
         ),
         Outcome::Failed(error) => {
-            format!("On a copy of the shards it fails after {cost}: {}.", truncate(error))
+            format!("Dry run failed after {cost}: {}.", truncate(error))
         }
         Outcome::Scenario { summary, held, total } => {
             let summary = summary.map(|text| format!("{}. ", truncate(text))).unwrap_or_default();
             let held = match total {
                 0 => String::new(),
-                _ => format!(", and {held} of {total} expectations hold"),
+                _ => format!("; {held} of {total} expectations passed"),
             };
             format!(
-                "{summary}In a worker the whole text took {cost}{held}. {BLOCKS_PAGE} about as long."
+                "{summary}A dry run of the whole scenario took {cost}{held}. {BLOCKS_PAGE} for \
+                 about as long."
             )
         }
     })
@@ -61,19 +63,19 @@ fn job(session: &Session, slow: Option<&SlowStatement>) -> DryRunJob {
 
 fn progress(response: Option<&DryRunResponse>) -> impl IntoView + use<> {
     let Some(&DryRunResponse { rows, elapsed_ms, .. }) = response else {
-        return Either::Left(view! { <progress aria-label="A worker begins"></progress> });
+        return Either::Left(view! { <progress aria-label="Starting dry run"></progress> });
     };
     let [done, limit] = [rows as f64, DEFAULT_WORK_LIMIT as f64].map(unit::count);
     let time = unit::time(elapsed_ms * 1000.0);
     // The total is unknown, so the bar fills up to the per-node limit and then starts over.
     Either::Right(view! {
-        <progress aria-label="Rows of the limit" max=DEFAULT_WORK_LIMIT value=rows % DEFAULT_WORK_LIMIT></progress>
-        <p class="quiet" data-role="sql-gone">{format!("{done} rows in {time}. A node is stopped at {limit}.")}</p>
+        <progress aria-label="Rows processed" max=DEFAULT_WORK_LIMIT value=rows % DEFAULT_WORK_LIMIT></progress>
+        <p class="quiet" data-role="sql-gone">{format!("{done} rows processed in {time}. The limit is {limit} per node.")}</p>
     })
 }
 
-/// Starts a dry run of `slow`, or else of the statement before which the run has halted. `decide`
-/// receives whether the user wants the statement in the page's run.
+/// Starts a dry run of `statement`, or else of the one before which the simulation has halted.
+/// `on_decision` receives whether the user wants to run it on the main thread.
 pub fn panel(
     player: Player,
     slow: Option<&SlowStatement>,
@@ -93,19 +95,20 @@ pub fn panel(
         } else if worker.error().is_some() {
             Some(format!("{NOT_RUN} {BLOCKS_PAGE}."))
         } else {
-            let cancelled = || format!("Cancelled. {BLOCKS_PAGE} for as long as it takes.");
+            let cancelled = || format!("Cancelled. {BLOCKS_PAGE} until it finishes.");
             Some(latest.get().and_then(describe).unwrap_or_else(cancelled))
         }
     });
     let halt = player.halted.get_untracked().filter(|_| slow.is_none());
     let (running_text, confirm_label) = match halt {
         Some(_) => (
-            "A worker runs the text meanwhile. Run here, it holds the page until it is done.",
-            "Run it here",
+            "A dry run of the scenario is in progress. Running it here will block the page until \
+             it finishes.",
+            "Run anyway",
         ),
         None => (
-            "This statement takes long. It is tried on a copy of the shards first.",
-            "Add it to the run",
+            "This statement is slow. A dry run on a copy of the shards is in progress.",
+            "Add to scenario",
         ),
     };
     let cancel = move |_| match halt {

@@ -8,7 +8,7 @@ use shardlab_lab_sql::command;
 use shardlab_lab_sql::command::ImportWarning;
 use shardlab_lab_sql::fact::SqlClusterView;
 use shardlab_lab_sql::view_model;
-use shardlab_ui::player::fact::{Edit, Session, Time};
+use shardlab_ui::player::session::{Edit, Session, Time};
 use shardlab_ui::player::{EXECUTION_BUDGET, Player};
 use web_sys::{HtmlTextAreaElement, KeyboardEvent, SubmitEvent};
 
@@ -22,23 +22,24 @@ const EXTENSION_MICROS: u64 = 10_000_000;
 
 /// Dry-runs the SQL on a copy of the shards to see whether it would block the page. Schema imports
 /// are all-or-nothing, so a failure in one is returned as an error.
-fn is_slow(player: Player, it: &SlowStatement) -> Result<bool, String> {
+fn is_slow(player: Player, submission: &SlowStatement) -> Result<bool, String> {
     EXECUTION_BUDGET.begin();
     let refused = player
-        .read(|session| view_model::dry_run(session, &it.client, &it.text, &EXECUTION_BUDGET));
+        .read(|session| view_model::dry_run(session, &submission.client, &submission.text, &EXECUTION_BUDGET));
     let is_slow = EXECUTION_BUDGET.end();
-    match refused.filter(|_| !is_slow && it.statements > 1 && command::may_be_schema_dump(&it.text))
+    match refused.filter(|_| !is_slow && submission.statements > 1 && command::may_be_schema_dump(&submission.text))
     {
         Some(error) => Err(format!(
-            "{error}\nNothing was run. The scenario “Your own schema” begins without tables."
+            "{error}\nNo statements were run. To start without tables, open the scenario “Your \
+             own schema”."
         )),
         None => Ok(is_slow),
     }
 }
 
 /// A sample query on the first non-empty table.
-fn example(fact: &SqlClusterView) -> Option<String> {
-    let table = fact.tables.iter().find(|table| table.rows.iter().any(|rows| *rows > 0))?;
+fn example(cluster_view: &SqlClusterView) -> Option<String> {
+    let table = cluster_view.tables.iter().find(|table| table.rows.iter().any(|rows| *rows > 0))?;
     Some(format!("select * from {} limit 5", table.name))
 }
 
@@ -55,9 +56,9 @@ fn utf16_len(text: &str) -> u32 {
     text.encode_utf16().count() as u32
 }
 
-fn split_at_caret(area: &HtmlTextAreaElement) -> (String, String) {
+fn split_at_caret(textarea: &HtmlTextAreaElement) -> (String, String) {
     let (mut text, mut remaining) =
-        (area.value(), area.selection_start().ok().flatten().unwrap_or(0) as usize);
+        (textarea.value(), textarea.selection_start().ok().flatten().unwrap_or(0) as usize);
     let mut at = 0;
     for ch in text.chars() {
         let Some(less) = remaining.checked_sub(ch.len_utf16()) else { break };
@@ -67,18 +68,18 @@ fn split_at_caret(area: &HtmlTextAreaElement) -> (String, String) {
     (text, after)
 }
 
-pub fn set_text(area: NodeRef<html::Textarea>, text: &str) {
-    if let Some(area) = area.get_untracked() {
-        area.set_value(text);
-        let _ = area.focus();
+pub fn set_text(textarea: NodeRef<html::Textarea>, text: &str) {
+    if let Some(textarea) = textarea.get_untracked() {
+        textarea.set_value(text);
+        let _ = textarea.focus();
     }
 }
 
 #[component]
 pub(crate) fn QueryForm(
     player: Player,
-    fact: Memo<Option<SqlClusterView>>,
-    area: NodeRef<html::Textarea>,
+    cluster_view: Memo<Option<SqlClusterView>>,
+    textarea: NodeRef<html::Textarea>,
 ) -> impl IntoView {
     let error = RwSignal::new(None::<String>);
     let warnings = RwSignal::new(Vec::<String>::new());
@@ -86,15 +87,17 @@ pub(crate) fn QueryForm(
     let client = RwSignal::new(CLIENTS[0].to_owned());
     let pending = RwSignal::new(None::<SlowStatement>);
     let add = move |SlowStatement { client, text, statements }: SlowStatement| {
-        // This statement was dry-run, so if the rest of the run is complete, no confirmation is
-        // needed.
+        // The new statement has had its dry run. If the rest of the scenario has already been
+        // simulated, there is no need to halt and ask for confirmation.
         let is_complete = player.read(Session::is_complete);
         run(player, &client, &text);
         if is_complete {
             player.force_continue();
         }
         if statements == 1 {
-            player.run_until(&format!("{client}, after"), &[]);
+            player.run_until_event("statement completed", move |session, event| {
+                view_model::completes_statement(session, event.seq, &client)
+            });
         } else {
             player.play();
         }
@@ -102,11 +105,11 @@ pub(crate) fn QueryForm(
     let decide = move |confirmed: bool| {
         let it = pending.get_untracked();
         pending.set(None);
-        let _ = area.get_untracked().map(|area| area.focus());
+        let _ = textarea.get_untracked().map(|textarea| textarea.focus());
         it.filter(|_| confirmed).map(add);
     };
-    let send = move |area: HtmlTextAreaElement| {
-        let (mut text, client) = (area.value(), client.get_untracked());
+    let send = move |textarea: HtmlTextAreaElement| {
+        let (mut text, client) = (textarea.value(), client.get_untracked());
         pending.set(None);
         warnings.set(Vec::new());
         completions.set(Vec::new());
@@ -120,7 +123,7 @@ pub(crate) fn QueryForm(
             Ok(statements) => {
                 error.set(None);
                 // The result appears below the editor.
-                area.scroll_into_view();
+                textarea.scroll_into_view();
                 let it = SlowStatement { client, text, statements };
                 match is_slow(player, &it) {
                     Ok(false) => add(it),
@@ -134,33 +137,33 @@ pub(crate) fn QueryForm(
             Err((message, range)) => {
                 error.set(Some(message));
                 let [from, to] = range.map(|at| utf16_len(text.get(..at).unwrap_or(&text)));
-                let _ = (area.focus(), area.set_selection_range(from, to));
+                let _ = (textarea.focus(), textarea.set_selection_range(from, to));
             }
         }
     };
     let run = move || {
-        if let Some(area) = area.get_untracked() {
-            send(area);
+        if let Some(textarea) = textarea.get_untracked() {
+            send(textarea);
         }
     };
     let suggest = move |_| {
-        let Some(area) = area.get_untracked() else { return };
-        let before = split_at_caret(&area).0;
-        fact.with(|fact| {
+        let Some(textarea) = textarea.get_untracked() else { return };
+        let before = split_at_caret(&textarea).0;
+        cluster_view.with(|cluster_view| {
             completions
-                .set(command::completions(&before, fact.as_ref().map_or(&[], |it| &it.tables)).1);
+                .set(command::completions(&before, cluster_view.as_ref().map_or(&[], |it| &it.tables)).1);
         });
     };
     let complete = move |word: &str| {
-        let Some(field) = area.get_untracked() else { return };
+        let Some(field) = textarea.get_untracked() else { return };
         let (mut text, after) = split_at_caret(&field);
         text.truncate(text.len() - command::completions(&text, &[]).0.len());
         text += word;
-        set_text(area, &format!("{text}{after}"));
+        set_text(textarea, &format!("{text}{after}"));
         let _ = field.set_selection_range(utf16_len(&text), utf16_len(&text));
         completions.set(Vec::new());
     };
-    let example = Memo::new(move |_| fact.with(|fact| fact.as_ref().and_then(example)));
+    let example = Memo::new(move |_| cluster_view.with(|cluster_view| cluster_view.as_ref().and_then(example)));
     let submit = move |event: SubmitEvent| {
         event.prevent_default();
         run();
@@ -192,11 +195,11 @@ pub(crate) fn QueryForm(
         Some(query) => {
             let label = query.clone();
             EitherOf3::B(view! {
-                "Such as " <button type="button" class="link" on:click=move |_| set_text(area, &query)><code>{label}</code></button>
+                "Example: " <button type="button" class="link" on:click=move |_| set_text(textarea, &query)><code>{label}</code></button>
             })
         }
         None => EitherOf3::C(view! {
-            "No table has rows yet. Paste a schema, or make rows: "
+            "No table has rows yet. Paste a schema, or generate rows: "
             <code>"create table t as select i, zipf(i, 100, 1.1) k from generate_series(1, 1000) i"</code>
         }),
     };
@@ -204,7 +207,7 @@ pub(crate) fn QueryForm(
         <form class="sql-ask" on:submit=submit>
             <label>
                 <span class="hidden-words">"SQL"</span>
-                <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=area
+                <textarea class="field" rows="2" spellcheck="false" autocapitalize="off" data-role="sql-text" node_ref=textarea
                     placeholder="select count(*) from orders" on:keydown=key on:input=suggest></textarea>
             </label>
             <select class="field" aria-label="Session" data-role="sql-session" on:change=move |event| client.set(event_target_value(&event))>
@@ -218,7 +221,7 @@ pub(crate) fn QueryForm(
                 let warnings = warnings.get();
                 (!warnings.is_empty()).then(|| view! {
                     <details open=true data-role="sql-left">
-                        <summary>"Taken over, but for this:"</summary>
+                        <summary>"Imported with warnings:"</summary>
                         <ul>{warnings.iter().map(|it| view! { <li>{it.clone()}</li> }).collect_view()}</ul>
                     </details>
                 })

@@ -14,15 +14,15 @@ use shardlab_lab_sql::{Process, view_model};
 use shardlab_layout::unit;
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use wasm_bindgen::JsCast;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| view! { <ClusterPanel player cluster is_thumbnail /> }.into_any()),
     halted_view: Some(|player| view! { <Halted player /> }.into_any()),
     time_series: &["query-time", "bytes-moved"],
-    run_until_suggestions: &["answered", "unanswered"],
+    run_until_suggestions: &["statement-completed", "statement-timed-out"],
     stage_label: Some("SQL"),
     has_live_metrics: true,
     starter_line: "sql a: 4 shards",
@@ -31,15 +31,15 @@ pub const UI: LabUi = LabUi {
 
 /// One gateway with its shards.
 #[component]
-fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
-    let fact = player.watch(move |session| view_model::cluster(session, cluster));
+fn ClusterPanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
+    let cluster_view = player.watch(move |session| view_model::cluster(session, cluster));
     let is_first = player.read(Session::clusters_of::<Process>).first() == Some(&cluster);
-    let area = (is_first && !small).then(NodeRef::new);
+    let textarea = (is_first && !is_thumbnail).then(NodeRef::new);
     view! {
         <section class="sheet sql" data-sheet="sql" tabindex="-1">
-            {move || fact.read().as_ref().map(|fact| overview(player, cluster, fact))}
-            {area.map(|area| view! { <editor::QueryForm player fact area /> })}
-            <statements::Statements player cluster area small />
+            {move || cluster_view.read().as_ref().map(|cluster_view| overview(player, cluster, cluster_view))}
+            {textarea.map(|textarea| view! { <editor::QueryForm player cluster_view textarea /> })}
+            <statements::Statements player cluster textarea is_thumbnail />
         </section>
     }
 }
@@ -64,7 +64,7 @@ fn Halted(player: Player) -> impl IntoView {
     };
     let label = move || {
         let at = unit::timestamp(player.halted.get()?.0);
-        Some(format!("A statement at {at} takes long, and the run waits before it"))
+        Some(format!("Simulation halted before a slow statement at {at}"))
     };
     view! {
         <details class="halted" data-role="halted" open=true>
@@ -74,19 +74,19 @@ fn Halted(player: Player) -> impl IntoView {
     }
 }
 
-fn overview(player: Player, cluster: usize, fact: &SqlClusterView) -> impl IntoView + use<> {
-    let count = match fact.shards.len() / fact.replicas.max(1) as usize {
+fn overview(player: Player, cluster: usize, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
+    let count = match cluster_view.shards.len() / cluster_view.replicas.max(1) as usize {
         1 => "1 shard".to_owned(),
         n => format!("{n} shards"),
     };
-    let count = match fact.replicas {
+    let count = match cluster_view.replicas {
         1 => count,
         n => format!("{count}, each on {n} nodes"),
     };
-    let title = if fact.name.is_empty() { count } else { format!("{}: {count}", fact.name) };
+    let title = if cluster_view.name.is_empty() { count } else { format!("{}: {count}", cluster_view.name) };
     view! {
         <h3>{title}</h3>
-        {tables::nodes(player, fact)}
-        {tables::tables(player, cluster, fact)}
+        {tables::nodes(player, cluster_view)}
+        {tables::tables(player, cluster, cluster_view)}
     }
 }

@@ -16,8 +16,8 @@ fn cells(texts: &[String]) -> impl IntoView + use<> {
     texts.iter().map(|it| view! { <td>{it.clone()}</td> }).collect_view()
 }
 
-/// The plan of a statement, optionally compared with another execution. The default baseline is the latest execution of
-/// the same query with a different plan.
+/// The plan of a statement, optionally compared with another execution. The default baseline is the
+/// latest execution of the same query with a different plan.
 #[component]
 pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> impl IntoView {
     let seq = Memo::new(move |_| statement.read().as_ref().map(|it| it.event.0));
@@ -42,7 +42,7 @@ pub(crate) fn Plans(player: Player, statement: Memo<Option<StatementView>>) -> i
     };
     view! {
         <Show when=move || baseline_seq().is_some()>
-            <CostTable title=Signal::derive(move || format!("{} → this run", name()))
+            <CostTable title=Signal::derive(move || format!("{} → this execution", name()))
                 rows=Signal::derive(move || costs.get().into_iter().collect()) />
         </Show>
         <PlanTable player title="Plan" statement other />
@@ -92,10 +92,11 @@ fn PlanTable(
     statement: Memo<Option<StatementView>>,
     other: Memo<Option<StatementView>>,
 ) -> impl IntoView {
-    // Either memo may derive from the other. An effect that reads the derived one first can miss an update; a memo cannot.
+    // Either memo may derive from the other. An effect that reads the derived one first can miss
+    // an update, so both are read in a memo.
     let plans = Memo::new(move |_| Some((statement.get()?, other.get())));
     view! {
-        <Table role="sql-plan" title columns=["Estimate", "Rows", "Moved", "Time"]>
+        <Table role="sql-plan" title columns=["Est. rows", "Rows", "Transferred", "Time"]>
             {move || plans.get().map(|(statement, other)| plan_rows(player, &statement, other.as_ref()))}
         </Table>
     }
@@ -109,7 +110,7 @@ fn plan_rows(
     let max_bytes =
         statement.plan.iter().filter_map(|it| it.cost).map(|it| it.bytes).max().unwrap_or(0);
     let line = |line: &PlanLine| {
-        let is_new = other.is_some_and(|it| it.plan.iter().all(|it| it.text != line.text));
+        let is_new = other.is_some_and(|other| other.plan.iter().all(|it| it.text != line.text));
         let text = line.text.clone();
         let text = if is_new && line.rejected.is_none() {
             Either::Left(view! { <mark>{text}</mark> })
@@ -125,7 +126,10 @@ fn plan_rows(
                     let _ = sheet.unchecked_into::<HtmlElement>().focus();
                 }
                 editor::run(player, FORCED_PLAN_CLIENT, &text);
-                player.run_until("forced, after row", &[]);
+                // Skip the completion of the `SET`, and pause at that of the query.
+                player.run_until_event("query completed", |session, event| {
+                    view_model::completes_query(session, event.seq, FORCED_PLAN_CLIENT)
+                });
             };
             view! { " " <button type="button" class="link" data-role="sql-force" on:click=force>{format!("Force the cheapest {strategy}")}</button> }
         });
@@ -155,7 +159,7 @@ fn plan_rows(
 fn shard_stats(it: &CostEntry) -> impl IntoView + use<> {
     let (read, returned, elapsed) =
         (unit::rows(it.rows_scanned), unit::with_commas(it.rows), unit::time(it.latency.0 as f64));
-    view! { <li>{format!("n{} read {read} and gave {returned}, in {elapsed}", it.index + 1)}</li> }
+    view! { <li>{format!("n{} scanned {read} and returned {returned} in {elapsed}", it.index + 1)}</li> }
 }
 
 /// Query costs before and after. Changes of more than 10% are highlighted.
@@ -178,7 +182,7 @@ pub(crate) fn CostTable(title: Signal<String>, rows: Signal<Vec<CostComparison>>
         view! { <tr><th scope="row"><code>{costs.text.clone()}</code></th>{(0..4).map(cell).collect_view()}</tr> }
     };
     view! {
-        <Table role="sql-compared" title columns=["Shards", "Rows read", "Moved", "Time"]>
+        <Table role="sql-compared" title columns=["Shards", "Rows read", "Transferred", "Time"]>
             {move || rows.read().iter().map(row).collect_view()}
         </Table>
     }

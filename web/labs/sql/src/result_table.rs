@@ -74,7 +74,7 @@ pub(crate) fn ResultTable(player: Player, statement: Memo<Option<StatementView>>
             .then(|| view! { <p class="quiet" data-role="sql-place">{text}</p> })
     };
     view! {
-        <div class="sql-answer" tabindex="0" role="region" aria-label="Answer" data-role="sql-answer"
+        <div class="sql-answer" tabindex="0" role="region" aria-label="Query result" data-role="sql-answer"
             node_ref=viewport on:scroll=scroll on:keydown=on_keydown>
             <div style:height=move || format!("{}px", ((count() + 1) * ROW_HEIGHT_PX).min(MAX_HEIGHT_PX))>
                 <table aria-rowcount=move || count() + 1>

@@ -22,8 +22,8 @@ pub(crate) fn Statements(
     player: Player,
     cluster: usize,
     /// The query editor, if this sheet has one.
-    area: Option<NodeRef<html::Textarea>>,
-    small: bool,
+    textarea: Option<NodeRef<html::Textarea>>,
+    is_thumbnail: bool,
 ) -> impl IntoView {
     let all = player.watch(move |session| view_model::statements(session, cluster));
     // The clicked statement and the newest one at that time: a newer statement cancels the selection.
@@ -47,13 +47,13 @@ pub(crate) fn Statements(
             .collect_view()
     };
     view! {
-        {(!small).then(|| view! {
-            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"No answer yet: what is below is earlier"</p>
+        {(!is_thumbnail).then(|| view! {
+            <p class="state waiting" hidden=move || player.breakpoint.read().is_none()>"Statement running; earlier results are shown below"</p>
             <SchemaChange player cluster />
-            <ol class="sql-list" reversed=true aria-label="Statements, the newest first" data-role="sql-list">{list}</ol>
+            <ol class="sql-list" reversed=true aria-label="Statements, newest first" data-role="sql-list">{list}</ol>
         })}
         <Show when=move || statement.read().is_some()>
-            <StatementDetails player statement area small />
+            <StatementDetails player statement textarea is_thumbnail />
         </Show>
     }
 }
@@ -87,9 +87,9 @@ fn statement_item(
     let choose = move |_| chosen.set(Some([event, newest]));
     let prefix = match statement.status {
         CompletionStatus::Answered => "",
-        CompletionStatus::Refused => "refused, ",
+        CompletionStatus::Refused => "error, ",
         CompletionStatus::Partial => "partial, ",
-        CompletionStatus::Unanswered => "failed, ",
+        CompletionStatus::Unanswered => "timed out, ",
     };
     let latency = format!("{prefix}{}", unit::time(statement.latency.0 as f64));
     view! {
@@ -105,19 +105,19 @@ fn statement_item(
 fn StatementDetails(
     player: Player,
     statement: Memo<Option<StatementView>>,
-    area: Option<NodeRef<html::Textarea>>,
-    small: bool,
+    textarea: Option<NodeRef<html::Textarea>>,
+    is_thumbnail: bool,
 ) -> impl IntoView {
     view! {
         <div class="sql-one" data-role="sql-one">
-            {small.then(|| view! { <code>{move || statement.read().as_ref().map(|it| it.text.clone())}</code> })}
+            {is_thumbnail.then(|| view! { <code>{move || statement.read().as_ref().map(|it| it.text.clone())}</code> })}
             {move || statement.read().as_ref().map(status)}
-            <Show when=move || !small && statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>
+            <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.columns.is_empty())>
                 <ResultTable player statement />
             </Show>
-            {(!small).then_some(move || statement.read().as_ref().map(|it| actions(player, it, area)))}
+            {(!is_thumbnail).then_some(move || statement.read().as_ref().map(|it| actions(player, it, textarea)))}
             {move || statement.read().as_ref().filter(|it| !it.shards.is_empty()).map(|it| lanes(&it.shards))}
-            <Show when=move || !small && statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
+            <Show when=move || !is_thumbnail && statement.read().as_ref().is_some_and(|it| !it.plan.is_empty())>
                 <Plans player statement />
             </Show>
         </div>
@@ -140,7 +140,7 @@ fn status(statement: &StatementView) -> impl IntoView + use<> {
 fn actions(
     player: Player,
     statement: &StatementView,
-    area: Option<NodeRef<html::Textarea>>,
+    textarea: Option<NodeRef<html::Textarea>>,
 ) -> impl IntoView + use<> {
     let (seq, text) = (statement.event.0, statement.text.clone());
     let export_csv = move |_| {
@@ -150,8 +150,8 @@ fn actions(
     };
     view! {
         <div class="button-row">
-            {area.map(|area| view! {
-                <button type="button" class="button small" data-role="sql-edit" on:click=move |_| editor::set_text(area, &text)>"Edit statement"</button>
+            {textarea.map(|textarea| view! {
+                <button type="button" class="button small" data-role="sql-edit" on:click=move |_| editor::set_text(textarea, &text)>"Edit statement"</button>
             })}
             {(statement.rows > 0).then(|| view! { <button type="button" class="button small" on:click=export_csv>"Export CSV"</button> })}
         </div>
@@ -160,50 +160,50 @@ fn actions(
 
 /// The shard that all others waited for, if it took at least twice as long as any of them.
 fn straggler(shards: &[ShardCostView]) -> Option<String> {
-    let responding = shards.iter().filter(|lane| !lane.timed_out);
-    let latency = |lane: &ShardCostView| lane.cost.map_or(0, |stats| stats.latency.0);
-    let slowest = responding.clone().find(|lane| lane.is_slowest)?;
+    let responding = shards.iter().filter(|shard| !shard.timed_out);
+    let latency = |shard: &ShardCostView| shard.cost.map_or(0, |stats| stats.latency.0);
+    let slowest = responding.clone().find(|shard| shard.is_slowest)?;
     let next =
-        responding.filter(|lane| !lane.is_slowest).map(latency).max().filter(|next| *next > 0)?;
+        responding.filter(|shard| !shard.is_slowest).map(latency).max().filter(|next| *next > 0)?;
     let time = unit::time(next as f64);
     let text = || format!("; {} was the slowest, the next took {time}", slowest.name);
     (latency(slowest) >= 2 * next).then(text)
 }
 
-fn work_summary(work_summary: &CostEntry) -> String {
+fn work_summary(cost: &CostEntry) -> String {
     let (rows, bytes) =
-        (unit::count(work_summary.rows as f64), unit::bytes(work_summary.bytes as f64));
-    format!("{} read, {rows} moved ({bytes})", unit::rows(work_summary.rows_scanned))
+        (unit::count(cost.rows as f64), unit::bytes(cost.bytes as f64));
+    format!("{} scanned, {rows} transferred ({bytes})", unit::rows(cost.rows_scanned))
 }
 
 /// A latency bar for each shard.
 fn lanes(shards: &[ShardCostView]) -> impl IntoView + use<> {
-    let longest = shards.iter().filter_map(|lane| lane.cost).map(|it| it.latency.0).max();
+    let longest = shards.iter().filter_map(|shard| shard.cost).map(|it| it.latency.0).max();
     let longest = longest.unwrap_or(0).max(1);
-    let lane = |lane: &ShardCostView| {
-        let Some(stats) = lane.cost else {
+    let bar = |shard: &ShardCostView| {
+        let Some(stats) = shard.cost else {
             return Either::Left(
-                view! { <li class="idle"><b>{lane.name.clone()}</b><span>"not asked"</span></li> },
+                view! { <li class="idle"><b>{shard.name.clone()}</b><span>"not queried"</span></li> },
             );
         };
         let width = format!("{}%", (stats.latency.0 * 100 / longest).max(1));
         let time = unit::time(stats.latency.0 as f64);
-        let (class, label) = match (lane.timed_out, lane.is_slowest) {
-            (true, _) => ("fault", format!("silent for {time}")),
+        let (class, label) = match (shard.timed_out, shard.is_slowest) {
+            (true, _) => ("fault", format!("timed out after {time}")),
             (false, true) => ("slowest", format!("{time}, the slowest; {}", work_summary(&stats))),
             (false, false) => ("done", format!("{time}; {}", work_summary(&stats))),
         };
-        let label = match lane.hedged {
+        let label = match shard.hedged {
             None => label,
-            Some(false) => format!("{label}; asked twice, the first answered first"),
-            Some(true) => format!("{label}; asked twice, the second answered first"),
+            Some(false) => format!("{label}; hedged, the original request won"),
+            Some(true) => format!("{label}; hedged, the backup request won"),
         };
         Either::Right(
-            view! { <li class=class><b>{lane.name.clone()}</b><i><i style:width=width></i></i><span>{label}</span></li> },
+            view! { <li class=class><b>{shard.name.clone()}</b><i><i style:width=width></i></i><span>{label}</span></li> },
         )
     };
     // Labels that list several nodes need a wider column.
-    let name_len = shards.iter().map(|lane| lane.name.len()).max().unwrap_or(0);
+    let name_len = shards.iter().map(|shard| shard.name.len()).max().unwrap_or(0);
     let name_width = (name_len > 3).then(|| format!("{}ch", name_len + 1));
-    view! { <ul class="sql-lanes" style=("--names", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(lane).collect_view()}</ul> }
+    view! { <ul class="sql-lanes" style=("--names", name_width) aria-label="Shards" data-role="sql-lanes">{shards.iter().map(bar).collect_view()}</ul> }
 }

@@ -14,7 +14,7 @@ use super::editor;
 const MAX_BAR_HEIGHT: u64 = 16;
 const BAR_PITCH: usize = 44;
 
-pub fn nodes(player: Player, fact: &SqlClusterView) -> impl IntoView + use<> {
+pub fn nodes(player: Player, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
     let one = |name: &str, is_on: bool, activity: &str| {
         let class = match (is_on, activity.is_empty()) {
             (false, _) => "fault",
@@ -24,7 +24,7 @@ pub fn nodes(player: Player, fact: &SqlClusterView) -> impl IntoView + use<> {
         // The heading already shows the cluster name.
         let short = short_name(name);
         let label = match (is_on, activity.is_empty()) {
-            (false, _) => format!("{short} is off"),
+            (false, _) => format!("{short} is down"),
             (true, true) => short.to_owned(),
             (true, false) => format!("{short} {activity}"),
         };
@@ -32,26 +32,27 @@ pub fn nodes(player: Player, fact: &SqlClusterView) -> impl IntoView + use<> {
         let choose = move |_| player.select(SelectedItem::Node(name.clone()), false);
         view! { <li><button type="button" class=format!("state {class}") on:click=choose>{label}</button></li> }
     };
-    let (gateway, is_on) = &fact.gateway;
-    let busy = if fact.statement_counts.0 + fact.statement_counts.1 > 0 { "works" } else { "" };
-    let shards = fact.shards.iter().map(|shard| {
-        one(&shard.name, shard.is_up, if shard.pending_reads > 0 { "reads" } else { "" })
+    let (gateway, is_on) = &cluster_view.gateway;
+    let (in_flight, queued) = cluster_view.statement_counts;
+    let busy = if in_flight + queued > 0 { "busy" } else { "" };
+    let shards = cluster_view.shards.iter().map(|shard| {
+        one(&shard.name, shard.is_up, if shard.pending_reads > 0 { "reading" } else { "" })
     });
     view! {
         <ul class="sql-nodes" aria-label="Nodes" data-role="sql-nodes">
             {one(gateway, *is_on, busy)}{shards.collect_view()}
         </ul>
-        {(!fact.open_transactions.is_empty()).then(|| view! { <p data-role="sql-open">{format!("{}.", fact.open_transactions.join(", "))}</p> })}
+        {(!cluster_view.open_transactions.is_empty()).then(|| view! { <p data-role="sql-open">{format!("{}.", cluster_view.open_transactions.join(", "))}</p> })}
     }
 }
 
-pub fn tables(player: Player, cluster: usize, fact: &SqlClusterView) -> impl IntoView + use<> {
-    if fact.tables.is_empty() {
-        return Either::Left(view! { <p class="quiet">"There is no table yet."</p> });
+pub fn tables(player: Player, cluster: usize, cluster_view: &SqlClusterView) -> impl IntoView + use<> {
+    if cluster_view.tables.is_empty() {
+        return Either::Left(view! { <p class="quiet">"No tables yet."</p> });
     }
-    let tables = fact.tables.iter().map(|it| {
-        let rekey = (!it.shard_key_candidates.is_empty()).then(|| rekey(player, cluster, fact, it));
-        view! { <figure>{table(it, &fact.shards)}{rekey}</figure> }
+    let tables = cluster_view.tables.iter().map(|it| {
+        let rekey = (!it.shard_key_candidates.is_empty()).then(|| rekey(player, cluster, cluster_view, it));
+        view! { <figure>{table(it, &cluster_view.shards)}{rekey}</figure> }
     });
     Either::Right(
         view! { <div class="sql-tables" data-role="sql-tables">{tables.collect_view()}</div> },
@@ -62,24 +63,24 @@ pub fn tables(player: Player, cluster: usize, fact: &SqlClusterView) -> impl Int
 fn rekey(
     player: Player,
     cluster: usize,
-    fact: &SqlClusterView,
+    cluster_view: &SqlClusterView,
     table: &TableView,
 ) -> impl IntoView + use<> {
-    let client = match fact.name.as_str() {
+    let client = match cluster_view.name.as_str() {
         "" => editor::CLIENTS[0].to_owned(),
         name => format!("{name}.{}", editor::CLIENTS[0]),
     };
     let one = |index: usize| {
         let column = table.shard_key_candidates.get(index);
         let (client, text) =
-            (client.clone(), command::reshard_statement(&fact.tables, table, column));
+            (client.clone(), command::reshard_statement(&cluster_view.tables, table, column));
         let reshard = move |_| {
             let mut statements = vec![text.clone()];
             statements.extend(player.read(|session| view_model::recent_queries(session, cluster)));
             editor::run(player, &client, &statements.join(";\n"));
             player.play();
         };
-        let label = column.map_or("copy to all shards", |it| it).to_owned();
+        let label = column.map_or("replicate to all shards", |it| it).to_owned();
         view! { <button type="button" class="button small" on:click=reshard>{label}</button> }
     };
     view! {
@@ -90,36 +91,36 @@ fn rekey(
     }
 }
 
-fn table(fact: &TableView, shards: &[SqlShardView]) -> impl IntoView + use<> {
+fn table(table: &TableView, shards: &[SqlShardView]) -> impl IntoView + use<> {
     let is_off = |index: usize| shards.get(index).is_some_and(|shard| !shard.is_up);
-    let max = fact.rows.iter().copied().max().unwrap_or(0).max(1);
+    let max = table.rows.iter().copied().max().unwrap_or(0).max(1);
     let bytes = |count: u64| unit::bytes(count as f64);
-    let few = fact.rows.len() <= 16;
+    let few = table.rows.len() <= 16;
     let pitch = if few { BAR_PITCH } else { 12 };
-    let bars = fact.rows.iter().enumerate().map(|(index, rows)| {
+    let bars = table.rows.iter().enumerate().map(|(index, rows)| {
         let (x, bar_height) = (index * pitch, (rows * MAX_BAR_HEIGHT).div_ceil(max));
         let (middle, top) = (x + pitch / 2, 14 + MAX_BAR_HEIGHT - bar_height);
         view! {
-            <rect class=is_off(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(fact.bytes[index]))}</rect>
+            <rect class=is_off(index).then_some("off") x=x + 2 y=top width=pitch - 4 height=bar_height>{svg::title().child(bytes(table.bytes[index]))}</rect>
             {few.then(|| view! {
                 <text x=middle y=top - 3>{unit::count(*rows as f64)}</text>
                 <text x=middle y=MAX_BAR_HEIGHT + 26>{format!("n{}", index + 1)}</text>
             })}
         }
     });
-    let (width, height) = (fact.rows.len() * pitch, MAX_BAR_HEIGHT + 30);
-    let listed = fact.rows.iter().enumerate();
+    let (width, height) = (table.rows.len() * pitch, MAX_BAR_HEIGHT + 30);
+    let listed = table.rows.iter().enumerate();
     let listed: Vec<String> = listed
-        .map(|(index, rows)| format!("n{}: {rows} ({})", index + 1, bytes(fact.bytes[index])))
+        .map(|(index, rows)| format!("n{}: {rows} ({})", index + 1, bytes(table.bytes[index])))
         .collect();
-    let label = format!("Rows of {} on each node: {}", fact.name, listed.join(", "));
-    let total: u64 = fact.rows.iter().sum();
+    let label = format!("Rows of {} on each node: {}", table.name, listed.join(", "));
+    let total: u64 = table.rows.iter().sum();
     let skew = (total > 0)
-        .then(|| format!("; max/mean {:.2}", (max * fact.rows.len() as u64) as f64 / total as f64));
+        .then(|| format!("; max/mean {:.2}", (max * table.rows.len() as u64) as f64 / total as f64));
     view! {
-        <figcaption><b>{fact.name.clone()}</b>{format!(" ({})", fact.columns)}</figcaption>
-        <p>{format!("{}, {}", unit::rows(fact.total_rows), fact.sharding)}{skew}</p>
-        <p data-role="sql-bytes">{format!("{} in all, {} at most on one node", bytes(fact.bytes.iter().sum()), bytes(fact.bytes.iter().copied().max().unwrap_or(0)))}</p>
+        <figcaption><b>{table.name.clone()}</b>{format!(" ({})", table.columns)}</figcaption>
+        <p>{format!("{}, {}", unit::rows(table.total_rows), table.sharding)}{skew}</p>
+        <p data-role="sql-bytes">{format!("{} total, {} on the largest node", bytes(table.bytes.iter().sum()), bytes(table.bytes.iter().copied().max().unwrap_or(0)))}</p>
         <svg viewBox=format!("0 0 {width} {height}") width=width role="img" aria-label=label>{bars.collect_view()}</svg>
     }
 }

@@ -10,9 +10,9 @@ use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
 
 /// Pairs of CSS class and label.
 pub const LEGEND: &[(&str, &str)] = &[
-    ("table", "a page on the disk"),
-    ("memory", "in memory, too"),
-    ("merging", "changed, and not written yet"),
+    ("table", "page on disk"),
+    ("memory", "cached page"),
+    ("merging", "dirty page"),
 ];
 
 const ROW_HEIGHT: u32 = 26;
@@ -24,7 +24,7 @@ pub fn diagram(tree: &BtreeView, log: u64) -> impl IntoView + use<> {
     let checkpoint = tree.checkpoint.unwrap_or((0, 1));
     let label = tree.checkpoint.map_or_else(String::new, |(done, all)| format!("{done} of {all}"));
     let lines = vec![
-        bar(2, "log", (log, log.max(1_000_000)), "table", bytes(log)),
+        bar(2, "WAL", (log, log.max(1_000_000)), "table", bytes(log)),
         bar(2 + ROW_HEIGHT, "cache", tree.cache, "memory", format!("{cached} of {capacity} pages")),
         bar(2 + ROW_HEIGHT * 2, "checkpoint", checkpoint, "merging", label),
     ];
@@ -66,7 +66,7 @@ fn class(state: PageState) -> &'static str {
 }
 
 /// The SVG path of the bars in `state`. A bar that covers several pages takes their most common
-/// state.
+/// state. Each page is given as (fill factor in thousandths, state).
 fn bars(pages: &[(u32, PageState)], state: PageState, top: u32) -> String {
     let count = pages.len().clamp(1, MAX_BARS);
     let width = f64::from(BAR_WIDTH) / count as f64;

@@ -3,10 +3,11 @@
 use shardlab_lab_storage::fact::EngineView;
 use shardlab_layout::unit;
 
+/// The name and definition of each kind of amplification.
 pub const AMPLIFICATIONS: [(&str, &str); 3] = [
-    ("of writes", "Bytes that went to the disk for each byte that was written"),
-    ("of reads", "Blocks or pages that a read looked into"),
-    ("of space", "Bytes on the disk for each byte that is still of use"),
+    ("Write", "Bytes written to disk per byte of user data written"),
+    ("Read", "Blocks or pages accessed per read"),
+    ("Space", "Bytes on disk per byte of live data"),
 ];
 
 #[must_use]
@@ -21,10 +22,10 @@ pub fn title(engine: &EngineView) -> String {
 #[must_use]
 pub fn status(engine: &EngineView) -> (&'static str, String) {
     match (engine.is_up, engine.stalled) {
-        (false, _) => ("fault", "The machine is off".to_owned()),
-        (true, 0) => ("good", "Takes writes".to_owned()),
-        (true, 1) => ("waiting", "Writes stall: a worker waits".to_owned()),
-        (true, some) => ("waiting", format!("Writes stall: {some} workers wait")),
+        (false, _) => ("fault", "Node is down".to_owned()),
+        (true, 0) => ("good", "Accepting writes".to_owned()),
+        (true, 1) => ("waiting", "Write stall: 1 worker blocked".to_owned()),
+        (true, some) => ("waiting", format!("Write stall: {some} workers blocked")),
     }
 }
 
@@ -60,7 +61,7 @@ mod tests {
     use super::*;
     use shardlab_lab_storage::{LAB, view_model};
     use shardlab_runtime::lab::Registry;
-    use shardlab_ui::player::fact::Session;
+    use shardlab_ui::player::session::Session;
 
     static LABS: Registry = Registry::new(&[&LAB]);
 
@@ -70,9 +71,9 @@ mod tests {
             Session::open(LABS, "engine a: lsm tiered, memtable 8kB, 1000 keys, reads 50%\nend 1s");
         while !session.compute(10_000) {}
         session.seek(session.end());
-        let engine = view_model::engine(&session, 0).expect("it is there");
+        let engine = view_model::engine(&session, 0).expect("cluster 0 is a storage engine");
         assert_eq!(title(&engine), "a: LSM, tiered");
-        assert_eq!(status(&engine).1, "Takes writes");
+        assert_eq!(status(&engine).1, "Accepting writes");
         let (measured, expected) = amplification(&engine, 0);
         assert!(measured.ends_with('×') && expected.contains(" to "), "{measured}, {expected}");
         assert_eq!(

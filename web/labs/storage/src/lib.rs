@@ -10,12 +10,12 @@ use shardlab_lab_storage::fact::{EngineLayout, EngineView};
 use shardlab_lab_storage::{Process, view_model};
 use shardlab_ui::lab::LabUi;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| view! { <EnginePanel player cluster is_thumbnail /> }.into_any()),
     time_series: &["write-amplification", "space-amplification", "read-amplification"],
     run_until_suggestions: &["stalled", "merged", "checkpointed", "flushed"],
     has_live_metrics: true,
@@ -24,15 +24,15 @@ pub const UI: LabUi = LabUi {
 };
 
 #[component]
-fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
+fn EnginePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let engine = player.watch(move |session| view_model::engine(session, cluster));
     view! {
         <section class="sheet engine" data-sheet="engine">
-            {move || engine.read().as_ref().map(|engine| overview(engine, small))}
-            <Show when=move || !small && engine.read().is_some()>
+            {move || engine.read().as_ref().map(|engine| overview(engine, is_thumbnail))}
+            <Show when=move || !is_thumbnail && engine.read().is_some()>
                 <Tables title="Costs">
                     <table class="metrics" data-role="engine-costs">
-                        <thead><tr><th scope="col">"Amplification"</th><th scope="col">"Measured"</th><th scope="col">"Rule of thumb"</th></tr></thead>
+                        <thead><tr><th scope="col">"Amplification"</th><th scope="col">"Measured"</th><th scope="col">"Expected"</th></tr></thead>
                         <tbody>{move || engine.read().as_ref().map(cost_rows)}</tbody>
                     </table>
                 </Tables>
@@ -41,7 +41,7 @@ fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
     }
 }
 
-fn overview(engine: &EngineView, small: bool) -> impl IntoView + use<> {
+fn overview(engine: &EngineView, is_thumbnail: bool) -> impl IntoView + use<> {
     let (class, status) = labels::status(engine);
     let (drawing, legend) = match &engine.layout {
         Some(EngineLayout::Lsm(lsm)) => {
@@ -57,10 +57,10 @@ fn overview(engine: &EngineView, small: bool) -> impl IntoView + use<> {
         <h3>{labels::title(engine)}</h3>
         <p class=format!("state {class}") data-role="engine-state">{status}</p>
         {drawing}
-        {engine.versions.filter(|_| !small).map(|(retained, behind)| view! {
-            <p data-role="engine-versions">{format!("Versions kept: {retained}. Writes above the watermark: {behind}.")}</p>
+        {engine.versions.filter(|_| !is_thumbnail).map(|(retained, behind)| view! {
+            <p data-role="engine-versions">{format!("Versions retained: {retained}. Writes above the GC watermark: {behind}.")}</p>
         })}
-        {(!small).then(|| view! { <ul class="engine-key" aria-label="What the drawing shows">{legend.collect_view()}</ul> })}
+        {(!is_thumbnail).then(|| view! { <ul class="engine-key" aria-label="Legend">{legend.collect_view()}</ul> })}
     }
 }
 

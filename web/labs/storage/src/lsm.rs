@@ -8,7 +8,7 @@ use super::{BAR_LEFT, BAR_WIDTH, DIAGRAM_WIDTH, bar};
 
 /// Pairs of CSS class and label.
 pub const LEGEND: &[(&str, &str)] =
-    &[("memory", "in memory"), ("table", "a table of a sorted run"), ("merging", "being merged")];
+    &[("memory", "in memory"), ("table", "SSTable"), ("merging", "being compacted")];
 
 const ROW_HEIGHT: u32 = 26;
 const RUN_HEIGHT: u32 = 8;
@@ -23,24 +23,24 @@ pub fn diagram(lsm: &LsmView, log: u64) -> impl IntoView + use<> {
     let memtable = lsm.memtable;
     let mut lines = vec![
         bar(next(ROW_HEIGHT), "memtable", memtable, "memory", full(memtable)),
-        bar(next(ROW_HEIGHT), "log", (log, memtable.1 * 2), "table", bytes(log)),
+        bar(next(ROW_HEIGHT), "WAL", (log, memtable.1 * 2), "table", bytes(log)),
         bar(next(ROW_HEIGHT), "cache", lsm.cache, "memory", full(lsm.cache)),
     ];
     // Idle rows stay visible to keep the layout stable.
     let flush = lsm.flush.unwrap_or((0, 1));
-    let label = lsm.flush.map_or_else(String::new, |total| format!("writes {}", bytes(total.1)));
+    let label = lsm.flush.map_or_else(String::new, |(_, total)| format!("writing {}", bytes(total)));
     lines.push(bar(next(ROW_HEIGHT), "flush", flush, "merging", label));
     let (from, merge) = lsm.compaction.unwrap_or((0, (0, 1)));
     let label =
         lsm.compaction.map_or_else(String::new, |_| format!("level {from} into {}", from + 1));
-    lines.push(bar(next(ROW_HEIGHT), "merge", merge, "merging", label));
+    lines.push(bar(next(ROW_HEIGHT), "compact", merge, "merging", label));
     let mut levels = Vec::new();
     for (number, lsm) in lsm.levels.iter().enumerate() {
         let height = (lsm.runs.len() as u32 * RUN_HEIGHT).max(18) + 8;
         levels.push(level(next(height), number, lsm));
     }
     let height = next(0);
-    let label = format!("An LSM with {} levels", lsm.levels.len());
+    let label = format!("An LSM tree with {} levels", lsm.levels.len());
     view! {
         <svg class="engine-drawing" viewBox=format!("0 0 {DIAGRAM_WIDTH} {height}") role="img" aria-label=label data-role="engine-drawing">
             {lines}

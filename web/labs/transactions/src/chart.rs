@@ -63,8 +63,8 @@ pub(super) fn hue(session: usize) -> String {
     format!("var(--node-{})", session % 8 + 1)
 }
 
-fn status(status: TransactionStatus) -> &'static str {
-    match status {
+fn status(txn_status: TransactionStatus) -> &'static str {
+    match txn_status {
         TransactionStatus::Open => "open",
         TransactionStatus::Committed => "kept",
         TransactionStatus::Aborted => "gone",

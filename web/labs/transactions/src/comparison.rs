@@ -7,16 +7,16 @@ use shardlab_layout::yardstick::{ComparisonSpec, CurveSpec, REQUEST_COMPARISON};
 pub(super) const COMMITS: ComparisonSpec = ComparisonSpec {
     primary: &[
         ("throughput", "commits"),
-        ("drift", "lost"),
-        ("abort-rate", "refused"),
+        ("drift", "lost updates"),
+        ("abort-rate", "abort rate"),
         ("p50", "p50"),
         ("p99", "p99"),
-        ("wasted", "wasted"),
+        ("wasted", "wasted work"),
     ],
     curves: [
-        CurveSpec("throughput", "commits", "/s", 1.0),
-        CurveSpec("p99", "p99 latency", "us", 1e6),
-        CurveSpec("abort-rate", "refused tries", "%", 1.0),
+        CurveSpec { metric: "throughput", title: "commits", unit: "/s", scale: 1.0 },
+        CurveSpec { metric: "p99", title: "p99 latency", unit: "us", scale: 1e6 },
+        CurveSpec { metric: "abort-rate", title: "abort rate", unit: "%", scale: 1.0 },
     ],
     summarize: |input| Some(summarize_commits(input.primary, input.names)),
     ..REQUEST_COMPARISON
@@ -34,13 +34,13 @@ fn summarize_commits(metrics: &[ComparedMetric], names: &[String]) -> String {
     let best = correct.max_by_key(|(_, cell)| cell.value);
     let mut sentences = Vec::new();
     if let Some((name, cell)) = best {
-        sentences.push(format!("The most commits without a loss: {name} with {}.", cell.formatted));
+        sentences.push(format!("Highest throughput without lost updates: {name} with {}.", cell.formatted));
     }
     let abort_rates = cells("abort-rate");
     if let Some((name, cell)) = abort_rates.iter().max_by_key(|(_, cell)| cell.value)
         && cell.value > 0
     {
-        sentences.push(format!("The most refusals: {name} with {} of all tries.", cell.formatted));
+        sentences.push(format!("Highest abort rate: {name} with {} of all attempts.", cell.formatted));
     }
     let losers: Vec<&str> = names.iter().map(String::as_str).filter(|name| loses(name)).collect();
     if !losers.is_empty() {

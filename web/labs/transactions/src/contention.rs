@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use shardlab_lab_transactions::view_model;
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::Edit;
+use shardlab_ui::player::session::Edit;
 use web_sys::Event;
 
 struct SliderSpec {
@@ -39,32 +39,32 @@ pub(crate) fn Sliders(player: Player) -> impl IntoView {
     let zipf = player.watch_text(view_model::zipf_exponent);
     view! {
         <div class="contention" role="group" aria-label="Contention">
-            <Slider player scale=&ROWS written=rows />
-            <Slider player scale=&ZIPF written=zipf />
+            <Slider player spec=&ROWS scenario_value=rows />
+            <Slider player spec=&ZIPF scenario_value=zipf />
         </div>
     }
 }
 
 #[component]
-fn Slider(player: Player, scale: &'static SliderSpec, written: Memo<Option<u32>>) -> impl IntoView {
-    let (dragged, last) = (RwSignal::new(None), scale.stops.len() - 1);
-    let value = move || dragged.get().or(written.get()).unwrap_or(0);
+fn Slider(player: Player, spec: &'static SliderSpec, scenario_value: Memo<Option<u32>>) -> impl IntoView {
+    let (dragged, last) = (RwSignal::new(None), spec.stops.len() - 1);
+    let value = move || dragged.get().or(scenario_value.get()).unwrap_or(0);
     let position =
-        move || scale.stops.iter().position(|it| *it >= value()).unwrap_or(last).to_string();
+        move || spec.stops.iter().position(|it| *it >= value()).unwrap_or(last).to_string();
     let read =
-        move |event: &Event| scale.stops[event_target_value(event).parse().unwrap_or(0).min(last)];
+        move |event: &Event| spec.stops[event_target_value(event).parse().unwrap_or(0).min(last)];
     view! {
-        <label class:absent=move || written.get().is_none()>
-            {scale.keyword}
-            <input type="range" data-role=scale.keyword min="0" max=last.to_string() step="1"
+        <label class:absent=move || scenario_value.get().is_none()>
+            {spec.keyword}
+            <input type="range" data-role=spec.keyword min="0" max=last.to_string() step="1"
                 prop:value=position
-                aria-valuetext=move || (scale.format)(value())
+                aria-valuetext=move || (spec.format)(value())
                 on:input=move |event: Event| dragged.set(Some(read(&event)))
                 on:change=move |event: Event| {
                     dragged.set(None);
-                    (scale.write)(player, read(&event));
+                    (spec.write)(player, read(&event));
                 } />
-            <span aria-hidden="true">{move || (scale.format)(value())}</span>
+            <span aria-hidden="true">{move || (spec.format)(value())}</span>
         </label>
     }
 }

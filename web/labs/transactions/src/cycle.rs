@@ -114,7 +114,7 @@ fn dependency_graph(db: &DatabaseView, links: &[(DependencyEdge, bool)]) -> impl
             DependencyKind::WriteWrite => "ww",
             DependencyKind::WriteRead => "wr",
             DependencyKind::ReadWrite | DependencyKind::PredicateReadWrite => "rw",
-            DependencyKind::Order => "then",
+            DependencyKind::Order => "order",
         };
         edges.push(Edge {
             from,

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use shardlab_lab_transactions::outcome::{InterleavingOutcome, OutcomeTally};
 use shardlab_lab_transactions::view_model;
 use shardlab_runtime::lab::Registry;
-use shardlab_ui::player::fact::{Interleavings, Session};
+use shardlab_ui::player::session::{Interleavings, Session};
 use shardlab_ui::player::{EXECUTION_BUDGET, Player, encode_link};
 use shardlab_ui::views::chart::Tables;
 
@@ -33,7 +33,8 @@ impl Exploration {
         while !session.compute(10_000) {}
         // Another cluster in the scenario is too slow to run; the stage already reports that.
         if session.halted().is_some() {
-            return self.limit = self.completed;
+            self.limit = self.completed;
+            return;
         }
         for (at, db) in view_model::databases(&session).iter().enumerate() {
             if self.databases.len() == at {
@@ -52,7 +53,8 @@ fn now_ms() -> f64 {
     window().performance().map_or(0.0, |performance| performance.now())
 }
 
-/// Runs a slice of the interleavings of `text` per frame. Stops when unmounted or restarted with another scenario.
+/// Runs a batch of the interleavings of `text` per frame. Stops when unmounted or restarted with
+/// another scenario.
 fn explore(labs: Registry, text: String, all: Interleavings, results: RwSignal<Exploration>) {
     let deadline = now_ms() + FRAME_BUDGET_MS;
     let is_pending = |exploration: &Exploration| {
@@ -89,8 +91,8 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
     let total =
         Memo::new(move |_| text.with(|text| Interleavings::of(labs, text).map(|all| all.total())));
     let label = move || match total.get() {
-        Some(total) if total <= MAX_INTERLEAVINGS => format!("Run all {total} orders of the steps"),
-        _ => format!("Run {MAX_INTERLEAVINGS} orders of the steps"),
+        Some(total) if total <= MAX_INTERLEAVINGS => format!("Run all {total} interleavings"),
+        _ => format!("Run {MAX_INTERLEAVINGS} interleavings"),
     };
     let has_results = move || {
         results.with(|exploration| {
@@ -104,11 +106,11 @@ pub(crate) fn InterleavingExplorer(player: Player) -> impl IntoView {
             </Show>
             <Show when=has_results>
                 <progress
-                    aria-label="Orders run"
+                    aria-label="Interleavings run"
                     max=move || results.with(|exploration| exploration.limit.to_string())
                     value=move || results.with(|exploration| exploration.completed.to_string())
                 ></progress>
-                <Tables title="Orders">
+                <Tables title="Interleavings">
                     <table class="metrics" data-role="orders">
                         <tbody>{move || outcome_rows(labs, &results.read())}</tbody>
                     </table>
@@ -153,14 +155,14 @@ fn outcome_grid(exploration: &Exploration, database: usize) -> impl IntoView + u
         let class = classes.get(database).copied().unwrap_or_default();
         let (sign, outcome) = match class {
             "good" => ("✓", "all committed"),
-            "fault" => ("✕", "an anomaly"),
+            "fault" => ("✕", "anomaly"),
             _ => ("·", "not all committed"),
         };
-        view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Order {number}: {outcome}")>{sign}</a> }
+        view! { <a class=class href=href.clone() target="_blank" aria-label=format!("Interleaving {number}: {outcome}")>{sign}</a> }
     });
     view! {
         <tr><td colspan="2"><details>
-            <summary>"Map of the orders"</summary>
+            <summary>"Outcome of each interleaving"</summary>
             <div class="order-map" data-role="order-map">{cells.collect_view()}</div>
         </details></td></tr>
     }

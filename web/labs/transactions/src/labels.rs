@@ -23,7 +23,7 @@ pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
         (true, _) => match db.clients {
             Some((clients, committed)) => (
                 "good",
-                format!("Serializable so far: {committed} transactions of {clients} clients"),
+                format!("Serializable so far: {committed} transactions from {clients} clients"),
             ),
             None => ("good", "Serializable so far".to_owned()),
         },
@@ -32,7 +32,7 @@ pub fn verdict(db: &DatabaseView) -> (&'static str, String) {
     }
 }
 
-/// Lists the sessions that have blocked or been rejected.
+/// Lists the sessions that have blocked or had a step fail.
 #[must_use]
 pub fn contention_summary(db: &DatabaseView) -> String {
     let sessions_that = |pick: fn(&SessionStepView) -> bool, verb: &str| {
@@ -54,7 +54,7 @@ pub fn contention_summary(db: &DatabaseView) -> String {
     };
     let parts = [
         sessions_that(|step| !step.blocked_by.is_empty(), "waited"),
-        sessions_that(refused, "refused"),
+        sessions_that(refused, "failed"),
     ];
     parts.into_iter().flatten().collect::<Vec<_>>().join(", ")
 }
@@ -72,7 +72,7 @@ pub fn step_result(step: &SessionStepView) -> (&'static str, String) {
         StepResult::Failed(error) => ("fault", format_error(error)),
         StepResult::Savepoint => ("", "done".to_owned()),
         StepResult::Ended(true) => ("good", "committed".to_owned()),
-        StepResult::Ended(false) => ("fault", "taken back".to_owned()),
+        StepResult::Ended(false) => ("fault", "rolled back".to_owned()),
     };
     match &step.result {
         StepResult::Blocked(_) => (class, text),
@@ -97,22 +97,22 @@ fn format_rows(rows: &[NamedRow], step: &SessionStep) -> String {
 
 fn format_error(error: &StepError) -> String {
     match error {
-        StepError::ConcurrentUpdate(by) => format!("refused: {by} was faster"),
-        StepError::SerializationFailure => "refused: no order would explain this".to_owned(),
-        StepError::Deadlock => "refused: deadlock".to_owned(),
-        StepError::DuplicateKey => "refused: there is such a row".to_owned(),
-        StepError::Locked(by) => format!("refused: {by} holds it"),
+        StepError::ConcurrentUpdate(by) => format!("error: concurrent update by {by}"),
+        StepError::SerializationFailure => "error: serialization failure".to_owned(),
+        StepError::Deadlock => "error: deadlock detected".to_owned(),
+        StepError::DuplicateKey => "error: duplicate key".to_owned(),
+        StepError::Locked(by) => format!("error: row locked by {by}"),
         StepError::NoSavepoint => "no such savepoint".to_owned(),
-        StepError::Aborted => "has failed before".to_owned(),
-        StepError::NoTransaction => "no transaction".to_owned(),
-        StepError::AlreadyInTransaction => "has begun already".to_owned(),
+        StepError::Aborted => "transaction already aborted".to_owned(),
+        StepError::NoTransaction => "no transaction in progress".to_owned(),
+        StepError::AlreadyInTransaction => "transaction already in progress".to_owned(),
         StepError::TooManyRows => "too many rows".to_owned(),
-        StepError::UnsupportedLevel => "no such level".to_owned(),
-        StepError::Wounded(by) => format!("refused: wounded by {by}"),
-        StepError::Died(by) => format!("refused: younger than {by}"),
-        StepError::ReadOnly => "refused: read-only".to_owned(),
+        StepError::UnsupportedLevel => "unsupported isolation level".to_owned(),
+        StepError::Wounded(by) => format!("error: wounded by {by} (wound-wait)"),
+        StepError::Died(by) => format!("error: younger than {by} (wait-die)"),
+        StepError::ReadOnly => "error: read-only transaction".to_owned(),
         StepError::NoSnapshot => "no such snapshot".to_owned(),
-        StepError::WrongTimestampKind => "not with these timestamps".to_owned(),
+        StepError::WrongTimestampKind => "unsupported with this timestamp source".to_owned(),
         StepError::ConnectionLost => "connection lost".to_owned(),
     }
 }
@@ -127,11 +127,11 @@ pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
         value => format!("{row} = {value}"),
     };
     match dependency.kind {
-        DependencyKind::WriteWrite => format!("{to} replaced the {row} of {from}"),
+        DependencyKind::WriteWrite => format!("{to} overwrote {from}'s version of {row}"),
         DependencyKind::WriteRead => format!("{to} read {shown}, which {from} wrote"),
-        DependencyKind::ReadWrite => format!("{from} read {shown}, which {to} replaced"),
+        DependencyKind::ReadWrite => format!("{from} read {shown}, which {to} overwrote"),
         DependencyKind::PredicateReadWrite => {
-            format!("{from} looked for rows without finding {shown}, which {to} wrote")
+            format!("{from}'s predicate read missed {shown}, which {to} wrote")
         }
         DependencyKind::Order => format!("{to} came after {from}"),
     }
@@ -140,7 +140,7 @@ pub fn dependency(db: &DatabaseView, dependency: &DependencyEdge) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shardlab_ui::player::fact::Time;
+    use shardlab_ui::player::session::Time;
 
     fn step(step: SessionStep, result: StepResult, waited: &[&str]) -> SessionStepView {
         SessionStepView {
@@ -202,9 +202,9 @@ mod tests {
             locks: Vec::new(),
             watermark: None,
         };
-        assert_eq!(contention_summary(&db), "t1 waited, t1 refused");
+        assert_eq!(contention_summary(&db), "t1 waited, t1 failed");
         db.steps = vec![failed(StepError::Aborted)];
-        assert_eq!(contention_summary(&db), "", "it had failed before");
+        assert_eq!(contention_summary(&db), "", "steps of an already aborted transaction are not counted");
     }
 
     #[test]
@@ -218,7 +218,7 @@ mod tests {
         );
         assert_eq!(
             step_result(&done),
-            ("fault", "waited for t1, then refused: t1 was faster".to_owned())
+            ("fault", "waited for t1, then error: concurrent update by t1".to_owned())
         );
     }
 }

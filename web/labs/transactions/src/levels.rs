@@ -1,5 +1,5 @@
-//! Runs the Hermitage tests, or pasted sessions, at every isolation level of every product. Each
-//! cell links to its run.
+//! Runs Hermitage (Martin Kleppmann's isolation anomaly tests), or sessions pasted by the user, at
+//! every isolation level of every emulated database. Each table cell links to its scenario.
 
 use leptos::html;
 use leptos::prelude::*;
@@ -11,7 +11,7 @@ use shardlab_lab_transactions::outcome::InterleavingOutcome;
 use shardlab_lab_transactions::view_model;
 use shardlab_runtime::lab::Registry;
 use shardlab_ui::player::encode_link;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::views::chart::Tables;
 
 use super::{interleavings, labels};
@@ -54,7 +54,7 @@ impl Table {
                 Session::open(labs, &text).diagnostics().first().map(|it| it.message.clone());
             if diagnostic.is_some() || steps.is_empty() {
                 self.error = diagnostic
-                    .unwrap_or_else(|| "There is no step in it, such as: read x".to_owned());
+                    .unwrap_or_else(|| "expected at least one step, such as `read x`".to_owned());
                 return None;
             }
             let db = run_scenario(labs, &text)?;
@@ -104,7 +104,7 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
     view! {
         <section class="sheet interleaving" data-sheet="levels">
             <details>
-                <summary>"Every level of every product"</summary>
+                <summary>"Compare all databases and isolation levels"</summary>
                 <textarea class="field pasted" rows="5" spellcheck="false" aria-label="Sessions as columns" data-role="levels-pasted"
                     placeholder=EXAMPLE node_ref=area></textarea>
                 <div class="button-row">
@@ -123,7 +123,7 @@ pub(crate) fn IsolationMatrix(labs: Registry) -> impl IntoView {
 }
 
 fn legend() -> impl IntoView {
-    let mut text = "✓ prevented, — not prevented. In brackets: what Martin Kleppmann's Hermitage has published (CC BY 4.0).".to_owned();
+    let mut text = "✓ prevented, — not prevented. In parentheses: the result published in Martin Kleppmann's Hermitage (CC BY 4.0).".to_owned();
     for (_, level, _) in LEVELS {
         for reason in
             ANOMALIES.iter().filter_map(|anomaly| hermitage::known_difference(*level, anomaly))

@@ -13,12 +13,12 @@ use leptos::prelude::*;
 use shardlab_lab_transactions::fact::{DatabaseReplicaView, DatabaseView, Role};
 use shardlab_lab_transactions::{Process, view_model};
 use shardlab_ui::lab::LabUi;
-use shardlab_ui::player::fact::Session;
+use shardlab_ui::player::session::Session;
 use shardlab_ui::player::{Player, SelectedItem};
 
 pub const UI: LabUi = LabUi {
     clusters: Session::clusters_of::<Process>,
-    sheet: Some(|player, cluster, small| view! { <Sheet player cluster small /> }.into_any()),
+    sheet: Some(|player, cluster, is_thumbnail| view! { <DatabasePanel player cluster is_thumbnail /> }.into_any()),
     run_until_suggestions: &["blocked", "aborted", "committed"],
     has_live_metrics: true,
     comparison: Some(&comparison::COMMITS),
@@ -28,41 +28,41 @@ pub const UI: LabUi = LabUi {
 
 /// One database. Views that compare all databases precede the first sheet or follow the last.
 #[component]
-fn Sheet(player: Player, cluster: usize, small: bool) -> impl IntoView {
+fn DatabasePanel(player: Player, cluster: usize, is_thumbnail: bool) -> impl IntoView {
     let database = player.watch(move |session| view_model::database(session, cluster));
     let clusters = player.watch_text(Session::clusters_of::<Process>);
     let has_workload = player.watch_text(view_model::has_workload);
     let is_scripted = move || database.read().as_ref().is_some_and(|it| it.clients.is_none());
     view! {
-        <Show when=move || !small && clusters.read().first() == Some(&cluster)>
+        <Show when=move || !is_thumbnail && clusters.read().first() == Some(&cluster)>
             <Show when=move || !has_workload.get() fallback=move || view! { <contention::Sliders player /> }>
                 <table::StepTable player />
                 <interleavings::InterleavingExplorer player />
             </Show>
         </Show>
         <section class="sheet database" data-sheet="database">
-            {move || database.read().as_ref().map(|database| overview(player, database, small))}
+            {move || database.read().as_ref().map(|database| overview(player, database, is_thumbnail))}
             <Show when=is_scripted>
                 <chart::Diagram label="Transactions and versions">
                     {move || database.read().as_ref().map(chart::chart)}
                 </chart::Diagram>
-                {(!small).then_some(move || database.read().as_ref().map(lock_list))}
+                {(!is_thumbnail).then_some(move || database.read().as_ref().map(lock_list))}
             </Show>
-            {(!small).then(|| view! { <cycle::Analysis database /> })}
+            {(!is_thumbnail).then(|| view! { <cycle::Analysis database /> })}
         </section>
-        <Show when=move || !small && !has_workload.get() && clusters.read().last() == Some(&cluster)>
+        <Show when=move || !is_thumbnail && !has_workload.get() && clusters.read().last() == Some(&cluster)>
             <levels::IsolationMatrix labs=player.labs.engines />
         </Show>
     }
 }
 
-fn overview(player: Player, db: &DatabaseView, small: bool) -> impl IntoView + use<> {
+fn overview(player: Player, db: &DatabaseView, is_thumbnail: bool) -> impl IntoView + use<> {
     let (class, label) = labels::verdict(db);
     view! {
         <h3>{labels::title(db)}</h3>
         <p class=format!("state {class}") data-role="database-verdict">{label}</p>
-        {(!small && !db.weakest_violated.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Not {}, nor any level above.", db.weakest_violated.join(", not "))}</small></p> })}
-        {db.conflict.as_ref().filter(|_| !small).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last refused, {it}")}</small></p> })}
+        {(!is_thumbnail && !db.weakest_violated.is_empty()).then(|| view! { <p data-role="ruled-out"><small>{format!("Violates {} and all stronger levels.", db.weakest_violated.join(", "))}</small></p> })}
+        {db.conflict.as_ref().filter(|_| !is_thumbnail).map(|it| view! { <p class="conflict" data-role="conflict"><small>{format!("Last abort: {it}")}</small></p> })}
         {(!db.replicas.is_empty()).then(|| machines(player, &db.replicas))}
     }
 }
@@ -71,14 +71,14 @@ fn overview(player: Player, db: &DatabaseView, small: bool) -> impl IntoView + u
 fn machines(player: Player, all: &[DatabaseReplicaView]) -> impl IntoView + use<> {
     let item = |machine: &DatabaseReplicaView| {
         let (class, role) = match machine.role {
-            Some(Role::Leader) => ("leads", "leads"),
-            Some(Role::Follower) => ("", "follows"),
-            Some(Role::Candidate | Role::PreCandidate) => ("waiting", "stands for election"),
-            None => ("off", "is off"),
+            Some(Role::Leader) => ("leads", "is leader"),
+            Some(Role::Follower) => ("", "is follower"),
+            Some(Role::Candidate | Role::PreCandidate) => ("waiting", "is candidate"),
+            None => ("off", "is down"),
         };
         let (name, text) = (machine.name.clone(), format!("{} {role}", machine.name));
         let log =
-            machine.role.map(|_| view! { <small>{format!("log to {}", machine.applied)}</small> });
+            machine.role.map(|_| view! { <small>{format!("applied index {}", machine.applied)}</small> });
         view! {
             <li class=class data-node=machine.name.clone()>
                 <button type="button" class="link" on:click=move |_| player.select(SelectedItem::Node(name.clone()), false)>{text}</button>
@@ -86,17 +86,17 @@ fn machines(player: Player, all: &[DatabaseReplicaView]) -> impl IntoView + use<
             </li>
         }
     };
-    view! { <ul class="machines" aria-label="Machines">{all.iter().map(item).collect_view()}</ul> }
+    view! { <ul class="machines" aria-label="Replicas">{all.iter().map(item).collect_view()}</ul> }
 }
 
-/// The locks that sessions hold and wait for, and who holds the watermark.
+/// The locks that sessions hold or wait for, and the session that holds back the GC watermark.
 fn lock_list(db: &DatabaseView) -> impl IntoView + use<> {
     let locks = db.locks.iter().map(|lock| {
         let (class, verb) = if lock.granted { ("", "holds") } else { ("waiting", "waits for") };
         view! { <li class=class>{format!("{} {verb} {}", lock.session, lock.target)}<small>{lock.mode}</small></li> }
     });
     let watermark = db.watermark.as_ref().map(|(session, _)| {
-        view! { <li>{format!("{session} holds the watermark")}<small>"versions that end before the line can go"</small></li> }
+        view! { <li>{format!("{session} holds back the GC watermark")}<small>"versions superseded before the watermark can be garbage-collected"</small></li> }
     });
     view! { <ul class="machines" aria-label="Locks and watermark" data-role="locks">{locks.collect_view()}{watermark}</ul> }
 }

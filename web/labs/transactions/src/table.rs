@@ -39,7 +39,7 @@ pub(crate) fn StepTable(player: Player) -> impl IntoView {
                 <table class="metrics" data-role="interleaving">
                     <thead>
                         <tr><th scope="col">"Step"</th>{head}</tr>
-                        <tr data-role="found"><th scope="row">"All in all"</th>{verdicts}</tr>
+                        <tr data-role="found"><th scope="row">"Verdict"</th>{verdicts}</tr>
                     </thead>
                     <tbody>{lines}</tbody>
                 </table>

@@ -5,14 +5,18 @@ use leptos::prelude::*;
 
 use super::layout::ClusterLayout;
 use super::load_bars::MAX_NODE_MARKS;
-use crate::player::fact::{PowerState, Snapshot};
+use crate::player::session::{PowerState, Snapshot};
 use crate::player::{Player, SelectedItem};
 use shardlab_layout::point::format_px;
 use shardlab_layout::ring;
 
+/// Rings with more slices than this get the `dense` style.
+const DENSE_SLICE_COUNT: usize = 160;
+const MAX_TOKEN_TICKS: usize = 400;
+
 #[component]
-pub fn Arcs(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl IntoView {
-    let crowded = Memo::new(move |_| plan.with(|plan| plan.storage.len() > MAX_NODE_MARKS));
+pub fn Arcs(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
+    let crowded = Memo::new(move |_| layout.with(|layout| layout.storage.len() > MAX_NODE_MARKS));
     let names = Memo::new(move |_| {
         if crowded.get() {
             return Vec::new();
@@ -33,31 +37,31 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl I
         <g class="arcs" aria-hidden="true">
             <circle
                 class="arcs-ground"
-                cx=move || plan.with(|plan| format_px(plan.geometry.center.x))
-                cy=move || plan.with(|plan| format_px(plan.geometry.center.y))
-                r=move || plan.with(|plan| format_px(plan.geometry.radius))
-                style:stroke-width=move || plan.with(|plan| format_px(plan.geometry.band))
+                cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
+                cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
+                r=move || layout.with(|layout| format_px(layout.geometry.radius))
+                style:stroke-width=move || layout.with(|layout| format_px(layout.geometry.band))
             ></circle>
             {move || {
                 let names = names.get();
                 let selected_names = selected.get();
-                plan.with(|plan| {
-                    let geometry = &plan.geometry;
+                layout.with(|layout| {
+                    let geometry = &layout.geometry;
                     let (inner, outer) = (geometry.radius - geometry.band / 2.0, geometry.radius + geometry.band / 2.0);
                     if crowded.get() {
-                        return Either::Left(arcs_by_hue(&ring::bands_by_hue(&plan.slices, geometry.center, inner, outer)));
+                        return Either::Left(arcs_by_hue(&ring::bands_by_hue(&layout.slices, geometry.center, inner, outer)));
                     }
-                    let find_node = |id: u32| names.iter().find(|item| item.0 == id);
-                    let any_selected = plan.storage.iter().any(|id| find_node(*id).is_some_and(|item| selected_names.contains(&item.1)));
-                    let arcs = plan.storage
+                    let find_node = |id: u32| names.iter().find(|node| node.id == id);
+                    let any_selected = layout.storage.iter().any(|id| find_node(*id).is_some_and(|node| selected_names.contains(&node.name)));
+                    let arcs = layout.storage
                         .iter()
                         .enumerate()
                         .map(|(owner, id)| {
                             let node = find_node(*id);
-                            let name = node.map(|item| item.1.clone()).unwrap_or_default();
-                            let down = node.is_some_and(|item| item.2 == PowerState::Down);
+                            let name = node.map(|node| node.name.clone()).unwrap_or_default();
+                            let down = node.is_some_and(|node| node.power == PowerState::Down);
                             let faint = any_selected && !selected_names.contains(&name);
-                            let dense = plan.slices.len() > 160;
+                            let dense = layout.slices.len() > DENSE_SLICE_COUNT;
                             view! {
                                 <path
                                     class="arc"
@@ -65,7 +69,7 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl I
                                     class:dense=dense
                                     class:down=down
                                     data-owner=name
-                                    d=ring::band_path(&plan.slices, owner, geometry.center, inner, outer)
+                                    d=ring::band_path(&layout.slices, owner, geometry.center, inner, outer)
                                     style=("--hue", format!("var(--node-{})", owner % ring::HUES + 1))
                                 ></path>
                             }
@@ -76,13 +80,13 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl I
             <path
                 class="arc-ticks"
                 d=move || {
-                    plan.with(|plan| {
-                        let geometry = &plan.geometry;
+                    layout.with(|layout| {
+                        let geometry = &layout.geometry;
                         let (inner, outer) = (geometry.radius - geometry.band / 2.0, geometry.radius + geometry.band / 2.0);
-                        if plan.tokens.iter().map(Vec::len).sum::<usize>() > 400 {
+                        if layout.tokens.iter().map(Vec::len).sum::<usize>() > MAX_TOKEN_TICKS {
                             return String::new();
                         }
-                        plan.tokens.iter().chain([&plan.boundaries]).map(|points| ring::ticks_path(points, geometry.center, inner - 1.0, outer + 3.0)).collect::<String>()
+                        layout.tokens.iter().chain([&layout.boundaries]).map(|points| ring::ticks_path(points, geometry.center, inner - 1.0, outer + 3.0)).collect::<String>()
                     })
                 }
             ></path>
@@ -90,10 +94,16 @@ pub fn Arcs(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl I
     }
 }
 
-/// The ID, name and power state of each node in a cluster.
-fn node_summaries(snapshot: &Snapshot, cluster: usize) -> Vec<(u32, String, PowerState)> {
+#[derive(Clone, PartialEq)]
+struct NodeSummary {
+    id: u32,
+    name: String,
+    power: PowerState,
+}
+
+fn node_summaries(snapshot: &Snapshot, cluster: usize) -> Vec<NodeSummary> {
     let members = snapshot.nodes.iter().filter(|node| node.cluster as usize == cluster);
-    members.map(|node| (node.id.0, node.name.clone(), node.power)).collect()
+    members.map(|node| NodeSummary { id: node.id.0, name: node.name.clone(), power: node.power }).collect()
 }
 
 /// One path per hue, for rings too large for one path per node.

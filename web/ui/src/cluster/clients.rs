@@ -5,28 +5,28 @@ use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
-use crate::player::fact::Role;
+use crate::player::session::Role;
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use shardlab_layout::point::{Point, format_px};
 
 #[component]
-pub fn InnerNodes(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl IntoView {
+pub fn InnerNodes(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     let client_group = Memo::new(move |_| {
-        plan.with(|plan| {
-            plan.client_group.as_ref().map(|client_group| (client_group.0[0], client_group.0.len()))
+        layout.with(|layout| {
+            layout.client_group.as_ref().map(|(ids, _)| (ids[0], ids.len()))
         })
     });
     view! {
         <g class="inside">
             <For
-                each=move || plan.with(|plan| plan.inner_nodes.iter().map(|entry| entry.0).collect::<Vec<_>>())
+                each=move || layout.with(|layout| layout.inner_nodes.iter().map(|(id, _)| *id).collect::<Vec<_>>())
                 key=|id| *id
                 let:id
             >
-                <InnerMark player=player plan=plan id=id count=1 small=small />
+                <InnerMark player=player layout=layout id=id count=1 thumbnail=thumbnail />
             </For>
-            {move || client_group.get().map(|(id, count)| view! { <InnerMark player=player plan=plan id=id count=count small=small /> })}
+            {move || client_group.get().map(|(id, count)| view! { <InnerMark player=player layout=layout id=id count=count thumbnail=thumbnail /> })}
         </g>
     }
 }
@@ -35,10 +35,10 @@ pub fn InnerNodes(player: Player, plan: Memo<ClusterLayout>, small: bool) -> imp
 #[component]
 fn InnerMark(
     player: Player,
-    plan: Memo<ClusterLayout>,
+    layout: Memo<ClusterLayout>,
     id: u32,
     count: usize,
-    small: bool,
+    thumbnail: bool,
 ) -> impl IntoView {
     let state = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().find(|node| node.id.0 == id).cloned()
@@ -50,7 +50,7 @@ fn InnerMark(
         state.with(|state| state.as_ref().is_some_and(|node| node.role == Role::Controller))
     });
     let bounds = Memo::new(move |_| {
-        plan.with(|plan| plan.marks.get(&id).map_or((Point::default(), 8.0), |mark| *mark))
+        layout.with(|layout| layout.marks.get(&id).map_or((Point::default(), 8.0), |mark| *mark))
     });
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
@@ -90,10 +90,10 @@ fn InnerMark(
             }
             data-node=move || name.get()
             data-role=move || if controller.get() { "controller" } else { "client" }
-            role=(!small).then_some("button")
-            tabindex=(!small).then_some("0")
-            aria-label=move || (!small).then(description)
-            aria-pressed=move || (!small).then(|| selected.get().to_string())
+            role=(!thumbnail).then_some("button")
+            tabindex=(!thumbnail).then_some("0")
+            aria-label=move || (!thumbnail).then(description)
+            aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
             style:transform=move || format!("translate({}px,{}px)", format_px(bounds.get().0.x), format_px(bounds.get().0.y))
             on:click=on_click
             on:keydown=on_keydown
@@ -113,7 +113,7 @@ fn InnerMark(
                     })
                 }
             }}
-            <Show when=move || !small && plan.with(|plan| plan.geometry.show_labels && (plan.is_replica_group || plan.geometry.radius > 96.0))>
+            <Show when=move || !thumbnail && layout.with(|layout| layout.geometry.show_labels && (layout.is_replica_group || layout.geometry.radius > 96.0))>
                 <text class="inner-name" text-anchor="middle" y=move || format_px(bounds.get().1 + 14.0)>{label}</text>
             </Show>
         </g>

@@ -10,7 +10,7 @@ use shardlab_layout::ring;
 const MAX_SAMPLED_KEYS: usize = 360;
 
 #[component]
-pub fn Keys(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl IntoView {
+pub fn Keys(player: Player, cluster: usize, layout: Memo<ClusterLayout>) -> impl IntoView {
     let keys = Memo::new(move |_| {
         player.throttled_revision.track();
         player.read(|session| {
@@ -23,17 +23,17 @@ pub fn Keys(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl I
     });
     let marks = Memo::new(move |_| {
         let keys = keys.get();
-        plan.with(|plan| {
-            let geometry = &plan.geometry;
+        layout.with(|layout| {
+            let geometry = &layout.geometry;
             let outer = geometry.radius - geometry.band / 2.0 - 3.0;
             let length = (geometry.radius * 0.06).clamp(3.0, 9.0);
-            let modulo = plan.tokens.iter().all(Vec::is_empty);
+            let modulo = layout.tokens.iter().all(Vec::is_empty);
             let mut paths = vec![String::new(); ring::HUES + 1];
             let mut unowned = String::new();
             for (position, holder) in keys {
-                let owner = holder.and_then(|id| plan.storage.iter().position(|one| *one == id));
+                let owner = holder.and_then(|id| layout.storage.iter().position(|one| *one == id));
                 let key_angle = match owner {
-                    Some(owner) if modulo => angle_within_owner(plan, owner, position),
+                    Some(owner) if modulo => angle_within_owner(layout, owner, position),
                     _ => ring_angle(position),
                 };
                 let (a, b) = (
@@ -62,23 +62,23 @@ pub fn Keys(player: Player, cluster: usize, plan: Memo<ClusterLayout>) -> impl I
                     view! {
                         <path
                             class="key-marks"
-                            d=move || marks.with(|marks| marks.0[hue].clone())
+                            d=move || marks.with(|(by_hue, _)| by_hue[hue].clone())
                             style=("--hue", format!("var(--node-{hue})"))
                         ></path>
                     }
                 })
                 .collect_view()}
-            <path class="key-marks gone" d=move || marks.with(|marks| marks.1.clone())></path>
+            <path class="key-marks gone" d=move || marks.with(|(_, unowned)| unowned.clone())></path>
         </g>
     }
 }
 
 /// For strategies without tokens: maps a key's hash into its owner's slices.
-fn angle_within_owner(plan: &ClusterLayout, owner: usize, position: u64) -> f64 {
-    ring::angle_within(&plan.slices, owner, ring_angle(position) / std::f64::consts::TAU)
+fn angle_within_owner(layout: &ClusterLayout, owner: usize, position: u64) -> f64 {
+    ring::angle_within(&layout.slices, owner, ring_angle(position) / std::f64::consts::TAU)
 }
 
 #[must_use]
-pub fn owned_fraction(plan: &ClusterLayout, owner: usize) -> f64 {
-    ring::owned_fraction(&plan.slices, owner)
+pub fn owned_fraction(layout: &ClusterLayout, owner: usize) -> f64 {
+    ring::owned_fraction(&layout.slices, owner)
 }

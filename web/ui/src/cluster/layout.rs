@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use leptos::prelude::*;
 
 use crate::player::Player;
-use crate::player::fact::Role;
+use crate::player::session::Role;
 use shardlab_layout::group;
 use shardlab_layout::place::{self, RingGeometry};
 use shardlab_layout::point::{Point, Rect, ring_angle};
@@ -18,9 +18,9 @@ pub struct ClusterLayout {
     pub geometry: RingGeometry,
     /// IDs of storage nodes or replicas.
     pub storage: Vec<u32>,
-    /// Clients and controllers with a mark of their own.
+    /// ID and position of each client or controller that is drawn individually.
     pub inner_nodes: Vec<(u32, Point)>,
-    /// Clients collapsed into one mark.
+    /// IDs of the clients that are drawn as one symbol, and its position.
     pub client_group: Option<(Vec<u32>, Point)>,
     /// Owners are indices into `storage`.
     pub slices: Vec<RingSlice>,
@@ -29,17 +29,22 @@ pub struct ClusterLayout {
     pub is_replica_group: bool,
     /// Ring positions at which partitions start.
     pub boundaries: Vec<u64>,
-    /// Center and radius of each node's mark, by node ID.
+    /// Center and radius of each node's mark (its symbol in the drawing), by node ID.
     pub marks: BTreeMap<u32, (Point, f64)>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
 struct Topology {
     storage: Vec<u32>,
+    /// Fraction of the key space that each storage node owns, in parts per million.
     shares: Vec<u32>,
+    /// ID and role of each controller and client.
     others: Vec<(u32, Role)>,
+    /// Ring position and owner (an index into `storage`) of each token.
     tokens: Vec<(u64, usize)>,
+    /// Owner and length of each run of consecutive partitions.
     partitions: Vec<(usize, u32)>,
+    /// Each node has exactly one token.
     single_token: bool,
     is_replica_group: bool,
 }
@@ -55,7 +60,7 @@ impl ClusterLayout {
         player: Player,
         cluster: usize,
         frame: impl Into<Signal<Rect>>,
-        small: bool,
+        thumbnail: bool,
     ) -> Memo<Self> {
         let frame = frame.into();
         let topology = player.watch_snapshot(move |snapshot| {
@@ -73,8 +78,7 @@ impl ClusterLayout {
             let indices: BTreeMap<u32, usize> = storage.iter().copied().zip(0..).collect();
             let index_of = |node: u32| indices.get(&node).copied();
             let tokens: Vec<(u64, usize)> = state.map_or_else(Vec::new, |state| {
-                let known = state.points.iter();
-                known.filter_map(|point| Some((point.position, index_of(point.node.0)?))).collect()
+                state.points.iter().filter_map(|point| Some((point.position, index_of(point.node.0)?))).collect()
             });
             let partitions: Vec<(usize, u32)> = state.map_or_else(Vec::new, |state| {
                 let known =
@@ -90,10 +94,10 @@ impl ClusterLayout {
                 .collect();
             Topology { storage, shares, others, tokens, partitions, single_token, is_replica_group }
         });
-        Memo::new(move |_| topology.with(|topology| Self::compute(topology, frame.get(), small)))
+        Memo::new(move |_| topology.with(|topology| Self::compute(topology, frame.get(), thumbnail)))
     }
 
-    fn compute(topology: &Topology, frame: Rect, small: bool) -> Self {
+    fn compute(topology: &Topology, frame: Rect, thumbnail: bool) -> Self {
         let slices = match (topology.tokens.is_empty(), topology.partitions.is_empty()) {
             (true, true) => ring::weighted_slices(&topology.shares),
             (true, false) => ring::partition_slices(&topology.partitions),
@@ -101,22 +105,22 @@ impl ClusterLayout {
         };
         // On a token ring, the tokens already mark the boundaries.
         let to_position =
-            |angle: f64| (angle / std::f64::consts::TAU * 18_446_744_073_709_551_616.0) as u64;
+            |angle: f64| (angle / std::f64::consts::TAU * u64::MAX as f64) as u64;
         let boundaries = if topology.partitions.is_empty() || !topology.tokens.is_empty() {
             Vec::new()
         } else {
             slices.iter().map(|slice| to_position(slice.start)).collect()
         };
-        let title = match small {
+        let title = match thumbnail {
             true => 0.0,
             false if frame.height < COMPACT_HEIGHT => 22.0,
             false => TITLE_HEIGHT,
         };
         let geometry = if topology.is_replica_group {
             let (above, _) =
-                group::split_frame(frame, if small { 0 } else { topology.storage.len() });
-            let frame = if small { frame } else { above };
-            group::fit(frame, title, topology.storage.len(), !small, !topology.others.is_empty())
+                group::split_frame(frame, if thumbnail { 0 } else { topology.storage.len() });
+            let frame = if thumbnail { frame } else { above };
+            group::fit(frame, title, topology.storage.len(), !thumbnail, !topology.others.is_empty())
         } else {
             let even = || ring::even_angles(topology.storage.len());
             place::fit(
@@ -132,15 +136,15 @@ impl ClusterLayout {
         let clients: Vec<u32> = topology
             .others
             .iter()
-            .filter(|other| other.1 == Role::Client)
-            .map(|other| other.0)
+            .filter(|(_, role)| *role == Role::Client)
+            .map(|(id, _)| *id)
             .collect();
         let crowded = clients.len() > MAX_CLIENT_MARKS;
         let ungrouped: Vec<u32> = topology
             .others
             .iter()
-            .filter(|other| other.1 != Role::Client || !crowded)
-            .map(|other| other.0)
+            .filter(|(_, role)| *role != Role::Client || !crowded)
+            .map(|(id, _)| *id)
             .collect();
         let count = ungrouped.len() + usize::from(crowded);
         let positions = if topology.is_replica_group {
@@ -191,8 +195,8 @@ fn token_angles(topology: &Topology) -> Vec<f64> {
             topology
                 .tokens
                 .iter()
-                .find(|point| point.1 == owner)
-                .map_or(even[owner], |point| ring_angle(point.0))
+                .find(|(_, token_owner)| *token_owner == owner)
+                .map_or(even[owner], |(position, _)| ring_angle(*position))
         })
         .collect()
 }

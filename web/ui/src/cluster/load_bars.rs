@@ -7,7 +7,7 @@ use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
 use super::pointer_position;
-use crate::player::fact::{NodeSnapshot, Snapshot};
+use crate::player::session::{NodeSnapshot, Snapshot};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::widgets::keys::navigate;
@@ -18,14 +18,15 @@ use shardlab_layout::{ring, survey};
 pub const MAX_NODE_MARKS: usize = 150;
 /// Bar lengths are quantized so that one more key does not trigger a redraw.
 const BAR_LEVELS: u64 = 24;
+/// The CSS classes that [`display::status_class`] returns.
 const STATUS_CLASSES: [&str; 5] = ["good", "rest", "waiting", "moved", "fault"];
 
 #[component]
-pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl IntoView {
+pub fn LoadBars(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     // Throttled: load bars may lag slightly.
     let bars = Memo::new(move |_| {
         player.throttled_revision.track();
-        let ids = plan.with(|plan| plan.storage.clone());
+        let ids = layout.with(|layout| layout.storage.clone());
         player.snapshot.with_untracked(|snapshot| {
             let nodes: Vec<&NodeSnapshot> =
                 ids.iter().filter_map(|id| node(snapshot, *id)).collect();
@@ -37,15 +38,15 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
         })
     });
     let paths = Memo::new(move |_| {
-        plan.with(|plan| {
+        layout.with(|layout| {
             bars.with(|bars| {
-                STATUS_CLASSES.map(|status| bars_path(plan, bars, |at| bars[at].0 == status))
+                STATUS_CLASSES.map(|status| bars_path(layout, bars, |at| bars[at].0 == status))
             })
         })
     });
     let width = move || {
-        plan.with(|plan| {
-            let spacing = plan.geometry.radius * TAU / plan.storage.len().max(1) as f64;
+        layout.with(|layout| {
+            let spacing = layout.geometry.radius * TAU / layout.storage.len().max(1) as f64;
             format_px((spacing * 0.75).clamp(0.6, 5.0))
         })
     };
@@ -54,15 +55,15 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
         let is_selected = |node: &NodeSnapshot| {
             names.iter().any(|one| *one == SelectedItem::Node(node.name.clone()))
         };
-        plan.with(|plan| {
+        layout.with(|layout| {
             player.snapshot.with_untracked(|snapshot| {
-                let mut all = plan.storage.iter().map(|id| node(snapshot, *id));
+                let mut all = layout.storage.iter().map(|id| node(snapshot, *id));
                 all.position(|node| node.is_some_and(is_selected))
             })
         })
     });
     let name_at = move |at: usize| {
-        let id = plan.with_untracked(|plan| plan.storage.get(at).copied())?;
+        let id = layout.with_untracked(|layout| layout.storage.get(at).copied())?;
         player.snapshot.with_untracked(|snapshot| Some(node(snapshot, id)?.name.clone()))
     };
     let select = move |at: usize, extend: bool| {
@@ -73,13 +74,13 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
     let on_click = move |event: MouseEvent| {
         event.stop_propagation();
         let Some(at) = pointer_position(&event) else { return };
-        let nearest = plan.with_untracked(|plan| {
-            let pointer_angle = survey::turn_fraction(at, plan.geometry.center) * TAU;
+        let nearest = layout.with_untracked(|layout| {
+            let pointer_angle = survey::turn_fraction(at, layout.geometry.center) * TAU;
             let distance = |angle: f64| {
                 ((angle - pointer_angle).rem_euclid(TAU))
                     .min((pointer_angle - angle).rem_euclid(TAU))
             };
-            let distances = plan.geometry.nodes.iter().map(|spot| distance(spot.angle)).enumerate();
+            let distances = layout.geometry.nodes.iter().map(|spot| distance(spot.angle)).enumerate();
             distances.min_by(|one, other| one.1.total_cmp(&other.1)).map(|(at, _)| at)
         });
         if let Some(nearest) = nearest {
@@ -87,28 +88,28 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
         }
     };
     let on_keydown = move |event: KeyboardEvent| {
-        let count = plan.with_untracked(|plan| plan.storage.len());
+        let count = layout.with_untracked(|layout| layout.storage.len());
         if let Some(at) = navigate(&event, selected.get_untracked(), count) {
             select(at, false);
         }
     };
     let description = move || {
         player.throttled_revision.track();
-        let id = selected.get().and_then(|at| plan.with(|plan| plan.storage.get(at).copied()));
+        let id = selected.get().and_then(|at| layout.with(|layout| layout.storage.get(at).copied()));
         let description = id.and_then(|id| {
             player
                 .snapshot
                 .with_untracked(|snapshot| node(snapshot, id).map(display::describe_node))
         });
-        description.unwrap_or_else(|| "none is chosen".to_owned())
+        description.unwrap_or_else(|| "no node selected".to_owned())
     };
     let selection_path = move || {
         let at = selected.get()?;
-        plan.with(|plan| {
-            let (center, spot) = (plan.geometry.center, plan.geometry.nodes.get(at)?);
+        layout.with(|layout| {
+            let (center, spot) = (layout.geometry.center, layout.geometry.nodes.get(at)?);
             let (a, b) = (
-                center.polar(spot.angle, plan.geometry.radius - plan.geometry.band),
-                center.polar(spot.angle, outer_radius(plan)),
+                center.polar(spot.angle, layout.geometry.radius - layout.geometry.band),
+                center.polar(spot.angle, outer_radius(layout)),
             );
             Some(format!(
                 "M{} {}L{} {}",
@@ -121,11 +122,11 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
     };
     let label = move || {
         let at = selected.get()?;
-        let position = plan.with(|plan| {
+        let position = layout.with(|layout| {
             Some(
-                plan.geometry
+                layout.geometry
                     .center
-                    .polar(plan.geometry.nodes.get(at)?.angle, plan.geometry.radius * 0.78),
+                    .polar(layout.geometry.nodes.get(at)?.angle, layout.geometry.radius * 0.78),
             )
         })?;
         let name = name_at(at).map(|name| display::short_name(&name).to_owned());
@@ -134,7 +135,7 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
         )
     };
     view! {
-        <g class="crowd" data-role="crowd" data-count=move || plan.with(|plan| plan.storage.len().to_string())>
+        <g class="crowd" data-role="crowd" data-count=move || layout.with(|layout| layout.storage.len().to_string())>
             {STATUS_CLASSES
                 .into_iter()
                 .enumerate()
@@ -144,20 +145,20 @@ pub fn LoadBars(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl 
                 .collect_view()}
             <path class="crowd-chosen" d=selection_path></path>
             {label}
-            {(!small).then(|| view! {
+            {(!thumbnail).then(|| view! {
                 <circle
                     class="crowd-reach"
                     role="slider"
                     tabindex="0"
                     aria-label="Nodes"
                     aria-valuemin="1"
-                    aria-valuemax=move || plan.with(|plan| plan.storage.len().to_string())
+                    aria-valuemax=move || layout.with(|layout| layout.storage.len().to_string())
                     aria-valuenow=move || selected.get().map_or(0, |at| at + 1).to_string()
                     aria-valuetext=description
-                    cx=move || plan.with(|plan| format_px(plan.geometry.center.x))
-                    cy=move || plan.with(|plan| format_px(plan.geometry.center.y))
-                    r=move || plan.with(|plan| format_px((plan.geometry.radius + outer_radius(plan)) / 2.0))
-                    stroke-width=move || plan.with(|plan| format_px((outer_radius(plan) - plan.geometry.radius + plan.geometry.band).max(24.0)))
+                    cx=move || layout.with(|layout| format_px(layout.geometry.center.x))
+                    cy=move || layout.with(|layout| format_px(layout.geometry.center.y))
+                    r=move || layout.with(|layout| format_px((layout.geometry.radius + outer_radius(layout)) / 2.0))
+                    stroke-width=move || layout.with(|layout| format_px((outer_radius(layout) - layout.geometry.radius + layout.geometry.band).max(24.0)))
                     on:click=on_click
                     on:keydown=on_keydown
                 ></circle>
@@ -172,31 +173,32 @@ fn node(snapshot: &Snapshot, id: u32) -> Option<&NodeSnapshot> {
 }
 
 /// Distance from the center to the tip of the longest bar.
-fn outer_radius(plan: &ClusterLayout) -> f64 {
-    let spot = plan.geometry.nodes.first();
-    spot.map_or(plan.geometry.radius, |spot| {
-        plan.geometry.center.distance(spot.at) + plan.geometry.node_radius
+fn outer_radius(layout: &ClusterLayout) -> f64 {
+    let spot = layout.geometry.nodes.first();
+    spot.map_or(layout.geometry.radius, |spot| {
+        layout.geometry.center.distance(spot.at) + layout.geometry.node_radius
     })
 }
 
-/// Nodes in an abnormal state get a full-length bar so that they stand out.
+/// `bars` holds each node's status class and load level. Nodes in an abnormal state get a
+/// full-length bar so that they stand out.
 fn bars_path(
-    plan: &ClusterLayout,
+    layout: &ClusterLayout,
     bars: &[(&str, u64)],
     include: impl Fn(usize) -> bool,
 ) -> String {
-    let start = plan.geometry.radius + plan.geometry.band / 2.0 + 3.0;
-    let max_length = (outer_radius(plan) - start).max(4.0);
+    let start = layout.geometry.radius + layout.geometry.band / 2.0 + 3.0;
+    let max_length = (outer_radius(layout) - start).max(4.0);
     let mut path = String::new();
     for (at, spot) in
-        plan.geometry.nodes.iter().enumerate().take(bars.len()).filter(|(at, _)| include(*at))
+        layout.geometry.nodes.iter().enumerate().take(bars.len()).filter(|(at, _)| include(*at))
     {
         let (status, steps) = bars[at];
         let fraction =
             if matches!(status, "good" | "rest") { steps as f64 / BAR_LEVELS as f64 } else { 1.0 };
         ring::push_spoke(
             &mut path,
-            plan.geometry.center,
+            layout.geometry.center,
             spot.angle,
             start,
             start + max_length * fraction.max(0.08),

@@ -6,7 +6,7 @@ use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
-use crate::player::fact::{InFlightMessageView, MessageClass};
+use crate::player::session::{InFlightMessageView, MessageClass};
 use crate::player::{Player, SelectedItem};
 use crate::views::display;
 use crate::views::glyph::glyph_path;
@@ -19,20 +19,20 @@ pub const MAX_MESSAGE_MARKS: usize = 160;
 #[component]
 pub fn MessageMarks(
     player: Player,
-    plan: Memo<ClusterLayout>,
-    small: bool,
+    layout: Memo<ClusterLayout>,
+    thumbnail: bool,
     /// There is no canvas underneath, so marks are drawn in throttled mode too.
     #[prop(optional)]
-    bare: bool,
+    without_canvas: bool,
 ) -> impl IntoView {
-    let flights = Memo::new(move |_| {
-        if !bare && player.throttled.get() {
+    let messages = Memo::new(move |_| {
+        if !without_canvas && player.throttled.get() {
             return Vec::new();
         }
         player.snapshot.with(|snapshot| {
-            plan.with(|plan| {
-                let in_cluster = |flight: &&InFlightMessageView| {
-                    plan.marks.contains_key(&flight.from.0) && plan.marks.contains_key(&flight.to.0)
+            layout.with(|layout| {
+                let in_cluster = |message: &&InFlightMessageView| {
+                    layout.marks.contains_key(&message.from.0) && layout.marks.contains_key(&message.to.0)
                 };
                 if snapshot.in_flight.iter().filter(in_cluster).count() > MAX_MESSAGE_MARKS {
                     return Vec::new();
@@ -50,15 +50,16 @@ pub fn MessageMarks(
     });
     view! {
         <g class="flights">
-            <For each=move || flights.get() key=message_key let:flight>
-                <MessageMark player=player plan=plan flight=flight small=small />
+            <For each=move || messages.get() key=message_key let:message>
+                <MessageMark player=player layout=layout message=message thumbnail=thumbnail />
             </For>
         </g>
     }
 }
 
-fn message_key(flight: &InFlightMessageView) -> (u32, u32, u32, u64, u64) {
-    (flight.seq, flight.from.0, flight.to.0, flight.sent_at.0, flight.due.0)
+/// Identifies a message by sequence number, sender, receiver, send time and delivery time.
+fn message_key(message: &InFlightMessageView) -> (u32, u32, u32, u64, u64) {
+    (message.seq, message.from.0, message.to.0, message.sent_at.0, message.due.0)
 }
 
 const FULL_SIZE_NODE_RADIUS: f64 = 22.0;
@@ -66,29 +67,29 @@ const FULL_SIZE_NODE_RADIUS: f64 = 22.0;
 #[component]
 fn MessageMark(
     player: Player,
-    plan: Memo<ClusterLayout>,
-    flight: InFlightMessageView,
-    small: bool,
+    layout: Memo<ClusterLayout>,
+    message: InFlightMessageView,
+    thumbnail: bool,
 ) -> impl IntoView {
-    let seq = flight.seq;
-    let (from, to) = (flight.from.0, flight.to.0);
-    let (sent_at, due) = (flight.sent_at.0, flight.due.0);
+    let seq = message.seq;
+    let (from, to) = (message.from.0, message.to.0);
+    let (sent_at, due) = (message.sent_at.0, message.due.0);
     let chord = Memo::new(move |_| {
-        plan.with(|plan| match (plan.marks.get(&from), plan.marks.get(&to)) {
+        layout.with(|layout| match (layout.marks.get(&from), layout.marks.get(&to)) {
             (Some(a), Some(b)) => Chord::between(a.0, a.1, b.0, b.1, 3.0),
             _ => Chord::default(),
         })
     });
-    let form = flight.class;
+    let form = message.class;
     // Shrink messages along with the nodes so that they do not cover the names.
     let radius = move || {
         let scale =
-            plan.with(|plan| (plan.geometry.node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0));
-        message_radius(u64::from(flight.bytes)) * scale
+            layout.with(|layout| (layout.geometry.node_radius / FULL_SIZE_NODE_RADIUS).clamp(0.6, 1.0));
+        message_radius(u64::from(message.bytes)) * scale
     };
     let selected = Memo::new(move |_| player.is_selected(&SelectedItem::Message(seq)));
     let label = player.read(|session| {
-        display::flight(&flight, &session.name(flight.from), &session.name(flight.to))
+        display::describe_message(&message, &session.name(message.from), &session.name(message.to))
     });
     let title = label.clone();
     let select = move |extend: bool| {
@@ -122,11 +123,11 @@ fn MessageMark(
             class=format!("flight {}", form.name())
             class:chosen=move || selected.get()
             data-flight=seq
-            data-kind=flight.kind
+            data-kind=message.kind
             data-role="flight"
-            role=(!small).then_some("button")
-            tabindex=move || (!small).then(|| if player.playing.get() { "-1" } else { "0" })
-            aria-label=(!small).then_some(label)
+            role=(!thumbnail).then_some("button")
+            tabindex=move || (!thumbnail).then(|| if player.playing.get() { "-1" } else { "0" })
+            aria-label=(!thumbnail).then_some(label)
             transform=translation
             on:click=on_click
             on:keydown=on_keydown

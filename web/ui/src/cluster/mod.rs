@@ -29,19 +29,18 @@ const CHAR_WIDTH: f64 = 8.0;
 pub const TIME_SERIES_METRICS: [&str; 5] =
     ["latency", "throughput", "failed", "unavailable", "moved-bytes"];
 
-/// A lab-specific drawing, layered between the keys and the nodes.
+/// A lab-specific drawing, layered between the keys and the nodes. Takes the cluster index.
 pub type RingOverlay = fn(Player, usize, Memo<ClusterLayout>) -> AnyView;
 
 /// Draws each of a lab's clusters as a ring.
 #[must_use]
-pub fn ring_layers(ctx: StageContext, over: RingOverlay) -> StageLayers {
+pub fn ring_layers(ctx: StageContext, overlay: RingOverlay) -> StageLayers {
     let StageContext { player, small, clusters, .. } = ctx;
-    let each = move || clusters.get();
     StageLayers {
         background: trail_canvases(ctx).into_any(),
         drawing: view! {
-            <For each=each key=|party| *party let:party>
-                <RingView player=player cluster=party frame=ctx.frame(party) small=small over=over />
+            <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
+                <RingView player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=small overlay=overlay />
             </For>
         }.into_any(),
         ..StageLayers::default()
@@ -51,10 +50,19 @@ pub fn ring_layers(ctx: StageContext, over: RingOverlay) -> StageLayers {
 pub fn trail_canvases(ctx: StageContext) -> impl IntoView {
     let StageContext { player, small, clusters, .. } = ctx;
     view! {
-        <For each=move || clusters.get() key=|party| *party let:party>
-            <TrailCanvas player=player cluster=party frame=ctx.frame(party) small=small />
+        <For each=move || clusters.get() key=|cluster| *cluster let:cluster>
+            <TrailCanvas player=player cluster=cluster frame=ctx.frame(cluster) thumbnail=small />
         </For>
     }
+}
+
+#[derive(Clone, PartialEq)]
+struct RingTitle {
+    name: String,
+    strategy: String,
+    vnodes: u32,
+    replicas: u32,
+    activity: Option<String>,
 }
 
 #[component]
@@ -63,20 +71,14 @@ pub fn RingView(
     cluster: usize,
     frame: Memo<Rect>,
     /// Draws a non-interactive thumbnail.
-    small: bool,
+    thumbnail: bool,
     /// Omitted in thumbnails.
-    over: RingOverlay,
+    overlay: RingOverlay,
 ) -> impl IntoView {
-    let plan = ClusterLayout::watch(player, cluster, frame, small);
+    let layout = ClusterLayout::watch(player, cluster, frame, thumbnail);
     let title = player.watch_snapshot(move |snapshot| {
         snapshot.clusters.get(cluster).map(|state| {
-            (
-                state.name.clone(),
-                state.strategy.clone(),
-                state.vnodes,
-                state.replicas,
-                state.activity.clone(),
-            )
+            RingTitle { name: state.name.clone(), strategy: state.strategy.clone(), vnodes: state.vnodes, replicas: state.replicas, activity: state.activity.clone() }
         })
     });
     let key_counts = player.watch_snapshot(move |snapshot| {
@@ -88,9 +90,9 @@ pub fn RingView(
     let low = Memo::new(move |_| frame.get().height < COMPACT_HEIGHT);
     let narrow = Memo::new(move |_| frame.get().width < 300.0);
     let caption = move || {
-        title.get().map_or_else(String::new, |(name, strategy, vnodes, replicas, activity)| {
+        title.get().map_or_else(String::new, |RingTitle { name, strategy, vnodes, replicas, activity }| {
             let points = if vnodes > 1 { format!(", {vnodes} vnodes") } else { String::new() };
-            let copies = if replicas > 1 { format!(", {replicas} copies") } else { String::new() };
+            let copies = if replicas > 1 { format!(", {replicas} replicas") } else { String::new() };
             let named = !name.is_empty() && name != strategy;
             let kind = if named { format!("{name} · {strategy}") } else { strategy.clone() };
             // Reserve space for the activity label.
@@ -102,7 +104,7 @@ pub fn RingView(
             [format!("{kind}{points}{copies}"), kind].into_iter().find(fits).unwrap_or(short)
         })
     };
-    let activity = move || title.get().and_then(|title| title.4);
+    let activity = move || title.get().and_then(|title| title.activity);
     let subtitle = move || {
         let (keys, moved, unavailable, lost) = key_counts.get().unwrap_or_default();
         let mut parts = vec![("rest", unit::format_value(keys as f64, "keys"))];
@@ -112,7 +114,7 @@ pub fn RingView(
             }
         };
         push_count(moved, "moved", "moved");
-        push_count(unavailable, "waiting", if narrow.get() { "away" } else { "unavailable" });
+        push_count(unavailable, "waiting", if narrow.get() { "unavail." } else { "unavailable" });
         push_count(lost, "fault", "lost");
         // Drop the total first when space is short.
         if narrow.get() && parts.len() > 2 {
@@ -122,16 +124,16 @@ pub fn RingView(
         parts
     };
     let crowded =
-        Memo::new(move |_| plan.with(|plan| plan.storage.len() > load_bars::MAX_NODE_MARKS));
+        Memo::new(move |_| layout.with(|layout| layout.storage.len() > load_bars::MAX_NODE_MARKS));
     let individual_nodes =
-        move || if crowded.get() { Vec::new() } else { plan.with(|plan| plan.storage.clone()) };
+        move || if crowded.get() { Vec::new() } else { layout.with(|layout| layout.storage.clone()) };
     view! {
-        <g class="ring" data-role="ring" data-cluster=move || title.get().map(|title| title.0)>
-            <Show when=move || !small>
+        <g class="ring" data-role="ring" data-cluster=move || title.get().map(|title| title.name)>
+            <Show when=move || !thumbnail>
                 <text
                     class="ring-title"
-                    x=move || format_px(plan.read().geometry.center.x)
-                    y=move || format_px(plan.read().geometry.top - if low.get() { 8.0 } else { 28.0 })
+                    x=move || format_px(layout.read().geometry.center.x)
+                    y=move || format_px(layout.read().geometry.top - if low.get() { 8.0 } else { 28.0 })
                     text-anchor="middle"
                 >
                     {caption}
@@ -142,24 +144,24 @@ pub fn RingView(
                 <text
                     class="ring-second"
                     display=move || low.get().then_some("none")
-                    x=move || format_px(plan.read().geometry.center.x)
-                    y=move || format_px(plan.read().geometry.top - 10.0)
+                    x=move || format_px(layout.read().geometry.center.x)
+                    y=move || format_px(layout.read().geometry.top - 10.0)
                     text-anchor="middle"
                 >
                     {move || subtitle().into_iter().map(|(class, caption)| view! { <tspan class=class>{caption}</tspan> }).collect_view()}
                 </text>
             </Show>
-            <arcs::Arcs player=player cluster=cluster plan=plan />
-            <keys::Keys player=player cluster=cluster plan=plan />
-            <streams::Streams player=player plan=plan small=small />
-            <Show when=move || !small>{over(player, cluster, plan)}</Show>
-            <partitions::PartitionLines player=player plan=plan />
-            <clients::InnerNodes player=player plan=plan small=small />
-            <Show when=move || crowded.get()><load_bars::LoadBars player=player plan=plan small=small /></Show>
+            <arcs::Arcs player=player cluster=cluster layout=layout />
+            <keys::Keys player=player cluster=cluster layout=layout />
+            <streams::Streams player=player layout=layout thumbnail=thumbnail />
+            <Show when=move || !thumbnail>{overlay(player, cluster, layout)}</Show>
+            <partitions::PartitionLines player=player layout=layout />
+            <clients::InnerNodes player=player layout=layout thumbnail=thumbnail />
+            <Show when=move || crowded.get()><load_bars::LoadBars player=player layout=layout thumbnail=thumbnail /></Show>
             <For each=individual_nodes key=|id| *id let:id>
-                <node::NodeMark player=player plan=plan id=id small=small />
+                <node::NodeMark player=player layout=layout id=id thumbnail=thumbnail />
             </For>
-            <messages::MessageMarks player=player plan=plan small=small />
+            <messages::MessageMarks player=player layout=layout thumbnail=thumbnail />
         </g>
     }
 }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 use web_sys::{KeyboardEvent, MouseEvent};
 
 use super::layout::ClusterLayout;
-use crate::player::fact::{MemberStatus, NodeSnapshot};
+use crate::player::session::{MemberStatus, NodeSnapshot};
 use crate::player::{Player, SelectedItem};
 use crate::views::badge::Badge;
 use crate::views::display;
@@ -14,7 +14,7 @@ use shardlab_layout::ring;
 use shardlab_layout::unit;
 
 #[component]
-pub fn NodeMark(player: Player, plan: Memo<ClusterLayout>, id: u32, small: bool) -> impl IntoView {
+pub fn NodeMark(player: Player, layout: Memo<ClusterLayout>, id: u32, thumbnail: bool) -> impl IntoView {
     let state = player.watch_snapshot(move |snapshot| {
         snapshot.nodes.iter().find(|node| node.id.0 == id).cloned()
     });
@@ -37,22 +37,22 @@ pub fn NodeMark(player: Player, plan: Memo<ClusterLayout>, id: u32, small: bool)
     let description =
         move || state.with(|state| state.as_ref().map(display::describe_node).unwrap_or_default());
     let position = Memo::new(move |_| {
-        plan.with(|plan| {
-            plan.storage
+        layout.with(|layout| {
+            layout.storage
                 .iter()
                 .position(|one| *one == id)
-                .and_then(|index| plan.geometry.nodes.get(index).copied())
+                .and_then(|index| layout.geometry.nodes.get(index).copied())
         })
     });
-    let radius = Memo::new(move |_| plan.with(|plan| plan.geometry.node_radius));
+    let radius = Memo::new(move |_| layout.with(|layout| layout.geometry.node_radius));
     let font_size = Memo::new(move |_| {
         let size = |name: &String| {
-            plan.with(|plan| plan.geometry.name_font_size(display::short_name(name)))
+            layout.with(|layout| layout.geometry.name_font_size(display::short_name(name)))
         };
         name.with(size)
     });
-    let show_labels = Memo::new(move |_| !small && plan.with(|plan| plan.geometry.show_labels));
-    let hue = Memo::new(move |_| plan.with(|plan| plan.hue(id)));
+    let show_labels = Memo::new(move |_| !thumbnail && layout.with(|layout| layout.geometry.show_labels));
+    let hue = Memo::new(move |_| layout.with(|layout| layout.hue(id)));
     let selected =
         Memo::new(move |_| name.with(|name| player.is_selected(&SelectedItem::Node(name.clone()))));
     let select =
@@ -116,9 +116,9 @@ pub fn NodeMark(player: Player, plan: Memo<ClusterLayout>, id: u32, small: bool)
             data-node=move || name.get()
             data-role="storage"
             data-state=move || node_text(display::status_label)
-            role=(!small).then_some("button")
-            tabindex=(!small).then_some("0")
-            aria-pressed=move || (!small).then(|| selected.get().to_string())
+            role=(!thumbnail).then_some("button")
+            tabindex=(!thumbnail).then_some("0")
+            aria-pressed=move || (!thumbnail).then(|| selected.get().to_string())
             style:transform=move || {
                 position.get().map_or_else(String::new, |position| format!("translate({}px,{}px)", format_px(position.at.x), format_px(position.at.y)))
             }
@@ -133,8 +133,8 @@ pub fn NodeMark(player: Player, plan: Memo<ClusterLayout>, id: u32, small: bool)
             <text class="node-name" text-anchor="middle" dy="0.36em" style:font-size=move || format!("{}px", format_px(font_size.get().unwrap_or_default()))>
                 {move || font_size.get().map(|_| name.with(|name| display::short_name(name).to_owned()))}
             </text>
-            {(!small).then(|| view! { <Gauge player=player id=id radius=radius /> })}
-            <Badge radius=radius sign=Memo::new(move |_| node_text(display::status_symbol)) />
+            {(!thumbnail).then(|| view! { <Gauge player=player id=id radius=radius /> })}
+            <Badge radius=radius symbol=Memo::new(move |_| node_text(display::status_symbol)) />
             <Show when=move || show_labels.get()>
                 <text
                     class="node-figure"

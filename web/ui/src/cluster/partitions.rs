@@ -10,33 +10,29 @@ use shardlab_layout::point::format_px;
 const MAX_DRAWN_PAIRS: usize = 60;
 
 #[component]
-pub fn PartitionLines(player: Player, plan: Memo<ClusterLayout>) -> impl IntoView {
+pub fn PartitionLines(player: Player, layout: Memo<ClusterLayout>) -> impl IntoView {
     let pairs = Memo::new(move |_| {
         player.snapshot.with(|snapshot| {
-            plan.with(|plan| {
+            layout.with(|layout| {
+                // Source ID, destination ID, and whether only that direction is blocked.
                 let mut pairs: Vec<(u32, u32, bool)> = Vec::new();
                 for partition in &snapshot.partitions {
-                    let ids = |side: &[_], other: &[_]| -> Vec<u32> {
-                        let _ = other;
-                        side.iter().map(|id: &crate::player::fact::NodeId| id.0).collect()
-                    };
-                    let (mut left, mut right) = (
-                        ids(&partition.left, &partition.right),
-                        ids(&partition.right, &partition.left),
-                    );
+                    let mut left: Vec<u32> = partition.left.iter().map(|id| id.0).collect();
+                    let mut right: Vec<u32> = partition.right.iter().map(|id| id.0).collect();
+                    // An empty side stands for all nodes that are not on the other side.
                     if left.is_empty() {
                         left =
-                            plan.marks.keys().copied().filter(|id| !right.contains(id)).collect();
+                            layout.marks.keys().copied().filter(|id| !right.contains(id)).collect();
                     }
                     if right.is_empty() {
                         right =
-                            plan.marks.keys().copied().filter(|id| !left.contains(id)).collect();
+                            layout.marks.keys().copied().filter(|id| !left.contains(id)).collect();
                     }
                     for &one in &left {
                         for &other in &right {
                             if one != other
-                                && plan.marks.contains_key(&one)
-                                && plan.marks.contains_key(&other)
+                                && layout.marks.contains_key(&one)
+                                && layout.marks.contains_key(&other)
                             {
                                 pairs.push((one, other, partition.one_way));
                             }
@@ -55,8 +51,8 @@ pub fn PartitionLines(player: Player, plan: Memo<ClusterLayout>) -> impl IntoVie
                     .get()
                     .into_iter()
                     .filter_map(|(from, to, one_way)| {
-                        plan.with(|plan| {
-                            let (a, b) = (plan.marks.get(&from)?, plan.marks.get(&to)?);
+                        layout.with(|layout| {
+                            let (a, b) = (layout.marks.get(&from)?, layout.marks.get(&to)?);
                             let chord = Chord::between(a.0, a.1 + 6.0, b.0, b.1 + 6.0, 0.0);
                             let middle = chord.at(0.5);
                             let rotation = chord.angle_degrees();

@@ -12,16 +12,16 @@ use shardlab_layout::point::format_px;
 use shardlab_layout::unit;
 
 #[component]
-pub fn Streams(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl IntoView {
+pub fn Streams(player: Player, layout: Memo<ClusterLayout>, thumbnail: bool) -> impl IntoView {
     let pairs = Memo::new(move |_| {
         player.snapshot.with(|snapshot| {
-            plan.with(|plan| {
+            layout.with(|layout| {
                 snapshot
                     .streams
                     .iter()
                     .filter(|stream| {
-                        plan.marks.contains_key(&stream.from.0)
-                            && plan.marks.contains_key(&stream.to.0)
+                        layout.marks.contains_key(&stream.from.0)
+                            && layout.marks.contains_key(&stream.to.0)
                     })
                     .map(|stream| (stream.from.0, stream.to.0))
                     .collect::<BTreeSet<_>>()
@@ -31,7 +31,7 @@ pub fn Streams(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl I
     view! {
         <g class="streams">
             <For each=move || pairs.get() key=|pair| *pair let:pair>
-                <StreamMark player=player plan=plan pair=pair small=small />
+                <StreamMark player=player layout=layout pair=pair thumbnail=thumbnail />
             </For>
         </g>
     }
@@ -40,9 +40,10 @@ pub fn Streams(player: Player, plan: Memo<ClusterLayout>, small: bool) -> impl I
 #[component]
 fn StreamMark(
     player: Player,
-    plan: Memo<ClusterLayout>,
+    layout: Memo<ClusterLayout>,
+    /// Source and destination node IDs.
     pair: (u32, u32),
-    small: bool,
+    thumbnail: bool,
 ) -> impl IntoView {
     let state = player.watch_snapshot(move |snapshot| {
         let max_rate = snapshot.streams.iter().map(|stream| stream.rate).max().unwrap_or(0);
@@ -64,9 +65,9 @@ fn StreamMark(
         (name(pair.0), name(pair.1))
     });
     let path = move || {
-        plan.with(|plan| match (plan.marks.get(&pair.0), plan.marks.get(&pair.1)) {
+        layout.with(|layout| match (layout.marks.get(&pair.0), layout.marks.get(&pair.1)) {
             (Some(a), Some(b)) => {
-                Chord::between(a.0, a.1, b.0, b.1, 0.0).curved_path(plan.geometry.center, -0.22)
+                Chord::between(a.0, a.1, b.0, b.1, 0.0).curved_path(layout.geometry.center, -0.22)
             }
             _ => String::new(),
         })
@@ -82,7 +83,7 @@ fn StreamMark(
             .map(|(stream, _)| {
                 let (from, to) = names.get();
                 format!(
-                    "{from} sends keys to {to}: {} arrived, {} to go, {}/s",
+                    "{from} streams keys to {to}: {} transferred, {} remaining, {}/s",
                     unit::count(stream.keys as f64),
                     unit::count(stream.remaining as f64),
                     unit::bytes(stream.rate as f64)
@@ -105,9 +106,9 @@ fn StreamMark(
     // Animate from simulated time, so that the dashes stop when playback does.
     let dash_offset = move || format_px(-((player.clock.get() % 4_000_000) as f64 / 1e6) * 48.0);
     view! {
-        <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().0, names.get().1) role=(!small).then_some("button")
-            tabindex=(!small).then_some("0")
-            aria-label=move || (!small).then(description) on:click=on_click on:keydown=on_keydown>
+        <g class="stream" data-role="stream" data-link=move || format!("{}~{}", names.get().0, names.get().1) role=(!thumbnail).then_some("button")
+            tabindex=(!thumbnail).then_some("0")
+            aria-label=move || (!thumbnail).then(description) on:click=on_click on:keydown=on_keydown>
             <title>{description}</title>
             <path class="stream-reach" d=path></path>
             <path class="stream-bed" d=path style:stroke-width=move || format!("{}px", format_px(width()))></path>

@@ -8,7 +8,7 @@ use super::layout::ClusterLayout;
 use super::messages::MAX_MESSAGE_MARKS;
 use crate::paint::trails::{Trail, TrailPainter};
 use crate::player::Player;
-use crate::player::fact::{MessageClass, MessagePathView, NodeId, Session};
+use crate::player::session::{MessageClass, MessagePathView, NodeId, Session};
 use shardlab_layout::chord::{Chord, progress};
 use shardlab_layout::point::{Point, Rect, format_px};
 
@@ -17,18 +17,19 @@ pub fn TrailCanvas(
     player: Player,
     cluster: usize,
     frame: Memo<Rect>,
-    small: bool,
+    thumbnail: bool,
 ) -> impl IntoView {
-    let plan = ClusterLayout::watch(player, cluster, frame, small);
+    let layout = ClusterLayout::watch(player, cluster, frame, thumbnail);
     let node = NodeRef::<html::Canvas>::new();
     let painter = StoredValue::new_local(None::<TrailPainter>);
+    // Left edge, top edge and side length of the square canvas.
     let bounds = Memo::new(move |_| {
-        plan.with(|plan| {
-            let geometry = &plan.geometry;
+        layout.with(|layout| {
+            let geometry = &layout.geometry;
             let extent = |at: Point| geometry.center.distance(at) + geometry.node_radius;
-            let crowd = plan.client_group.iter().map(|crowd| crowd.1);
-            let clients = plan.inner_nodes.iter().map(|one| one.1).chain(crowd);
-            let clients = clients.filter(|_| plan.is_replica_group);
+            let crowd = layout.client_group.iter().map(|(_, position)| *position);
+            let clients = layout.inner_nodes.iter().map(|(_, position)| *position).chain(crowd);
+            let clients = clients.filter(|_| layout.is_replica_group);
             let ends = geometry.nodes.iter().map(|spot| spot.at).chain(clients);
             let radius = ends.map(extent).fold(geometry.radius, f64::max);
             (geometry.center.x - radius, geometry.center.y - radius, radius * 2.0)
@@ -45,10 +46,10 @@ pub fn TrailCanvas(
         let strokes = traffic.with(|Traffic { now, paths, arrived }| {
             // Use dots in dense traffic, where lines would overlap.
             let dot = paths.len() > MAX_MESSAGE_MARKS || throttled;
-            plan.with_untracked(|plan| {
+            layout.with_untracked(|layout| {
                 let stroke =
                     |from: NodeId, to: NodeId, form: MessageClass, fraction: Option<f64>| {
-                        let (a, b) = (plan.marks.get(&from.0)?, plan.marks.get(&to.0)?);
+                        let (a, b) = (layout.marks.get(&from.0)?, layout.marks.get(&to.0)?);
                         let chord = Chord::between(a.0, a.1, b.0, b.1, 3.0);
                         let at = fraction.map_or(chord.end, |fraction| chord.at(fraction));
                         Some(Trail {
@@ -61,7 +62,7 @@ pub fn TrailCanvas(
                 let in_flight = paths.iter().filter_map(|it| {
                     stroke(it.from, it.to, it.class, Some(progress(it.sent_at.0, it.due.0, *now)))
                 });
-                let delivered = arrived.iter().filter_map(|it| stroke(it.0, it.1, it.2, None));
+                let delivered = arrived.iter().filter_map(|&(from, to, class)| stroke(from, to, class, None));
                 in_flight.chain(delivered).collect::<Vec<Trail>>()
             })
         });
@@ -70,7 +71,7 @@ pub fn TrailCanvas(
                 // Trails would be stale after a seek.
                 let clear =
                     !player.playing.get_untracked() || player.reduced_motion.get_untracked();
-                painter.paint(&strokes, small, clear);
+                painter.paint(&strokes, thumbnail, clear);
             }
         });
     });
@@ -91,6 +92,7 @@ struct Traffic {
     now: u64,
     paths: Vec<MessagePathView>,
     /// Deliveries since the last frame, drawn once at full length so that fast messages still show.
+    /// Each is a sender, a receiver and a message class.
     arrived: Vec<(NodeId, NodeId, MessageClass)>,
 }
 
@@ -104,8 +106,8 @@ impl Traffic {
             let (mut arrived, next_seq) = arrivals(player, last.get_value());
             last.set_value(next_seq);
             // One line per link.
-            arrived.sort_by_key(|it| (it.0, it.1));
-            arrived.dedup_by_key(|it| (it.0, it.1));
+            arrived.sort_by_key(|&(from, to, _)| (from, to));
+            arrived.dedup_by_key(|&mut (from, to, _)| (from, to));
             Self { now, paths: player.read(Session::message_paths), arrived }
         })
     }

@@ -32,6 +32,7 @@ pub fn text_rows(root: &Element) -> Vec<Vec<String>> {
 /// One row per bar, with times in seconds and ratios as fractions. `None` if there are no bars.
 #[must_use]
 pub fn numeric_rows(root: &Element) -> Option<Vec<Vec<String>>> {
+    // Columns: metric name, cluster, raw value, formatted value, and spread across seeds.
     let header = ["figure", "cluster", "value", "shown", "least – median – most over seeds"];
     let mut rows = vec![header.map(String::from).to_vec()];
     for table in query_all(root, ".bar-table[data-metric]") {

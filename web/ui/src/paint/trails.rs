@@ -6,9 +6,12 @@ use web_sys::{CanvasRenderingContext2d, HtmlCanvasElement};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub struct Trail {
+    /// The sender's (x, y) position, in canvas pixels.
     pub start: (f64, f64),
+    /// The message's current (x, y) position.
     pub position: (f64, f64),
-    /// Color class: `data`, `ask`, `tell` or `rule`.
+    /// CSS class that selects the color: `ask` (request), `tell` (response), `data` or `rule`
+    /// (control message).
     pub form: &'static str,
     /// Draws only a dot, for dense traffic.
     pub dot: bool,
@@ -56,7 +59,7 @@ impl TrailPainter {
     }
 
     /// Fades or clears the previous frame, then draws `strokes`.
-    pub fn paint(&mut self, strokes: &[Trail], small: bool, clear: bool) {
+    pub fn paint(&mut self, strokes: &[Trail], thumbnail: bool, clear: bool) {
         if strokes.is_empty() && self.blank {
             return;
         }
@@ -76,8 +79,8 @@ impl TrailPainter {
         }
         self.blank = strokes.is_empty();
         let mut dots = 0;
-        context.set_line_width(if small { 1.0 } else { 1.4 });
-        for (index, form) in ["ask", "tell", "data", "rule"].into_iter().enumerate() {
+        context.set_line_width(if thumbnail { 1.0 } else { 1.4 });
+        for (index, form) in ["request", "response", "data", "control"].into_iter().enumerate() {
             if !strokes.iter().any(|stroke| stroke.form == form) {
                 continue;
             }

@@ -14,18 +14,18 @@ use shardlab_runtime::session::Session;
 use std::any::Any;
 
 pub use selection::SelectedItem;
-pub use shardlab_runtime::session as fact;
+pub use shardlab_runtime::session;
 pub use stage_mode::StageMode;
 
 use crate::lab::Labs;
 use crate::widgets::media::{REDUCED_MOTION, use_media_query};
-use fact::{Edit, ExecutionBudget, Progress, Snapshot, Time, TimelineLanes};
+use session::{Edit, ExecutionBudget, Progress, Snapshot, Time, TimelineLanes};
 
 /// Limits how long work that cannot be time-sliced may block the page.
 pub static EXECUTION_BUDGET: ExecutionBudget =
     ExecutionBudget::new(|_| playback::wall_clock_ms() as u32);
 
-/// Owned, serializable data derived from a session. Views read view models and never a live machine.
+/// Owned, serializable data derived from a session. Views read view models and never node state directly.
 pub trait ViewModel: Serialize + PartialEq + Send + Sync + 'static {}
 
 impl<T: Serialize + PartialEq + Send + Sync + 'static> ViewModel for T {}
@@ -155,7 +155,7 @@ impl Player {
 
     /// Metrics over the part of the run simulated so far.
     #[must_use]
-    pub fn final_metrics(self) -> Memo<Vec<fact::MetricView>> {
+    pub fn final_metrics(self) -> Memo<Vec<session::MetricView>> {
         self.shared(|player| player.watch_run(Session::final_metrics))
     }
 
@@ -221,8 +221,7 @@ impl Player {
         let mut result = None;
         self.session.update_value(|session| result = Some(change(session)));
         self.sync_signals();
-        // The closure always runs, because the session lives as long as the player.
-        result.expect("the session is alive")
+        result.expect("the session should live as long as the player")
     }
 
     /// For mutations that do not affect the state at the current time.

@@ -2,11 +2,12 @@
 
 use leptos::prelude::*;
 use leptos_use_raf_fn::{Pausable, UseRafFnOptions, use_raf_fn_with_options};
-use shardlab_runtime::session::Session;
+use shardlab_runtime::session::{EventView, Session};
 use std::cell::Cell;
+use std::sync::Arc;
 
-use super::{Player, StageMode, fact, speed};
-use fact::{Duration, Time};
+use super::{Player, StageMode, session, speed};
+use session::{Duration, Time};
 
 /// Caps the wall-clock time that one frame catches up on.
 const MAX_FRAME_DELTA_MS: f64 = 100.0;
@@ -32,14 +33,17 @@ thread_local! {
     static AHEAD: Cell<f64> = const { Cell::new(0.0) };
 }
 
-#[derive(Clone, Debug, PartialEq, Eq)]
+type EventPredicate = dyn Fn(&Session, &EventView) -> bool + Send + Sync;
+
+/// Pauses playback at the first trace event that satisfies a predicate.
+#[derive(Clone)]
 pub struct Breakpoint {
-    /// Terms that must all occur in the event's line.
-    query: String,
-    /// The query must also equal the event's kind.
-    match_kind: bool,
+    /// Shown to the user if the run ends without a match.
+    description: String,
+    predicate: Arc<EventPredicate>,
 }
 
+/// Bookkeeping of the frame loop. The `_at` fields are wall-clock timestamps in milliseconds.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct FrameState {
     last_frame_at: Option<f64>,
@@ -55,6 +59,7 @@ pub struct FrameState {
     is_follower: bool,
     /// Subtracted from the look-ahead budget after late frames.
     lookahead_backoff_ms: f64,
+    /// Wall-clock time that has not yet been converted into simulated time.
     pending_ms: f64,
 }
 
@@ -237,7 +242,7 @@ impl Player {
         }
         if now >= end {
             if let Some(breakpoint) = self.breakpoint.get_untracked() {
-                self.missed_breakpoint.set(Some(breakpoint.query));
+                self.missed_breakpoint.set(Some(breakpoint.description));
             }
             self.breakpoint.set(None);
             self.pause();
@@ -249,12 +254,10 @@ impl Player {
     /// Time and sequence number of the first matching event in `(from, to]`.
     fn find_breakpoint(
         self,
-        Breakpoint { query, match_kind }: &Breakpoint,
+        breakpoint: &Breakpoint,
         from: u64,
         to: u64,
     ) -> Option<(u64, u32)> {
-        let terms: Vec<String> =
-            query.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
         self.read(|session| {
             let mut seq = session.seq_after(Time(from));
             loop {
@@ -264,10 +267,7 @@ impl Player {
                     if event.at.0 > to {
                         return None;
                     }
-                    let line = format!("{} {} {}", event.node_name, event.kind, event.text)
-                        .to_ascii_lowercase();
-                    let kind_matches = !match_kind || event.kind == query;
-                    if kind_matches && terms.iter().all(|word| line.contains(word.as_str())) {
+                    if (breakpoint.predicate)(session, &event) {
                         return Some((event.at.0, event.seq));
                     }
                 }
@@ -365,8 +365,25 @@ impl Player {
         if query.is_empty() {
             return;
         }
-        self.breakpoint
-            .set(Some(Breakpoint { query: query.to_owned(), match_kind: kinds.contains(&query) }));
+        let terms: Vec<String> =
+            query.to_ascii_lowercase().split_whitespace().map(str::to_owned).collect();
+        let required_kind = kinds.contains(&query).then(|| query.to_owned());
+        self.run_until_event(query, move |_, event| {
+            let line =
+                format!("{} {} {}", event.node_name, event.kind, event.text).to_ascii_lowercase();
+            required_kind.as_ref().is_none_or(|kind| event.kind == kind)
+                && terms.iter().all(|term| line.contains(term.as_str()))
+        });
+    }
+
+    /// Plays until a trace event satisfies `predicate`.
+    pub fn run_until_event(
+        self,
+        description: &str,
+        predicate: impl Fn(&Session, &EventView) -> bool + Send + Sync + 'static,
+    ) {
+        let (description, predicate) = (description.to_owned(), Arc::new(predicate));
+        self.breakpoint.set(Some(Breakpoint { description, predicate }));
         self.play();
     }
 

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use crate::player::fact::{MemberStatus, NodeSnapshot, PowerState, Role};
+use crate::player::session::{MemberStatus, NodeSnapshot, PowerState, Role};
 use crate::player::{Player, SelectedItem};
 use crate::widgets::button::Button;
 use crate::widgets::focus::focus;
@@ -34,7 +34,7 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
         }
         PowerState::Down => {
             list.push(action("Restart", "restart", format!("restart {name}")));
-            list.push(action("Wipe its disk", "wipe", format!("wipe {name}")));
+            list.push(action("Wipe disk", "wipe", format!("wipe {name}")));
         }
     }
     if node.role == Role::Storage {
@@ -53,11 +53,11 @@ pub fn node_actions(node: &NodeSnapshot) -> Vec<ScenarioAction> {
 pub fn link_actions(node: &NodeSnapshot) -> [ScenarioAction; 2] {
     let name = &node.name;
     let (label, factor) = match node.slowed {
-        true => ("Full speed", "none"),
+        true => ("Restore speed", "none"),
         false => ("Slow down", "10x"),
     };
     [
-        action("Cut off", "cut", format!("cut {name}")),
+        action("Isolate", "cut", format!("partition {name}")),
         action(label, "slow", format!("slow {name} {factor}")),
     ]
 }
@@ -79,7 +79,7 @@ pub fn Actions(
                     label=action.label
                     icon=action.icon
                     class="small"
-                    role_name=action.statement.split(' ').next().unwrap_or("").to_owned()
+                    data_role=action.statement.split(' ').next().unwrap_or("").to_owned()
                     on_press={
                         let statement = action.statement.clone();
                         move |()| player.inject(&statement)
@@ -108,7 +108,7 @@ pub fn crash_buttons(
             focus("stage");
             player.select(SelectedItem::Node(name.clone()), false);
         };
-        view! { <Button label=format!("Kill {node} {when} {event_label}") icon="crash" class="small" role_name=format!("kill-{when}") on_press=kill /> }
+        view! { <Button label=format!("Crash {node} {when} {event_label}") icon="crash" class="small" data_role=format!("kill-{when}") on_press=kill /> }
     };
     view! { <div class="button-row">{button("before", micros.saturating_sub(1))}{button("after", micros + 1)}</div> }
 }

@@ -7,7 +7,7 @@ use web_sys::{Element, KeyboardEvent, MouseEvent, PointerEvent};
 
 use crate::export::{self, Captions, SvgImage};
 use crate::player::Player;
-use crate::player::fact::csv;
+use crate::player::session::csv;
 use crate::widgets::button::Button;
 use crate::widgets::measure::use_element_size;
 use crate::widgets::menu::Menu;
@@ -32,8 +32,8 @@ fn line_class(color: usize) -> String {
     format!("chart-line hue-{}{dashed}", color % PALETTE_SIZE + 1)
 }
 
-/// Truncates a name to fit the margin, keeping the last word that distinguishes `limping, seed 2`
-/// from `limping`.
+/// Truncates a name to fit the margin. Keeps the last word, which distinguishes `baseline, seed 2`
+/// from `baseline`.
 fn series_label(name: &str) -> String {
     let (truncate, max_chars) =
         (shardlab_layout::history::truncate, ((MARGIN_RIGHT - 20.0) / CHAR_WIDTH) as usize);
@@ -98,9 +98,9 @@ fn ExportMenu(
     };
     view! {
         <Menu label="Export this chart" icon="export">
-            <Button label="Export CSV" role_name="chart-csv" on_press=lines />
-            <Button label="Export SVG" role_name="chart-svg" on_press=move |()| export::download_svg(capture().as_ref(), &title.get_untracked()) />
-            <Button label="Export PNG" role_name="chart-png" on_press=move |()| export::download_png(capture().map(|it| it.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
+            <Button label="Export CSV" data_role="chart-csv" on_press=lines />
+            <Button label="Export SVG" data_role="chart-svg" on_press=move |()| export::download_svg(capture().as_ref(), &title.get_untracked()) />
+            <Button label="Export PNG" data_role="chart-png" on_press=move |()| export::download_png(capture().map(|it| it.with_printed_link(&link())).as_ref(), &title.get_untracked()) />
         </Menu>
     }
 }
@@ -128,18 +128,18 @@ fn pointer_offset(event: &MouseEvent) -> Option<(f64, f64)> {
 
 /// The common parts of a chart: title, readout, cursor handling and export menu.
 #[component]
-fn Framed(
+fn ChartFrame(
     #[prop(into)] title: Signal<String>,
     /// Values at the cursor, or the legend if there is no cursor.
     #[prop(into)]
-    read: Signal<String>,
+    readout: Signal<String>,
     node: NodeRef<html::Div>,
     #[prop(into)] height: Signal<f64>,
     /// In pixels from the top left corner.
     cursor: RwSignal<Option<(f64, f64)>>,
     /// The cursor's horizontal range, in pixels.
     #[prop(into)]
-    reach: Signal<(f64, f64)>,
+    cursor_range: Signal<(f64, f64)>,
     /// Called with the x pixel on click or Enter.
     #[prop(into)]
     on_pick: Callback<f64>,
@@ -147,7 +147,7 @@ fn Framed(
     children: Children,
 ) -> impl IntoView {
     let on_keydown = move |event: KeyboardEvent| {
-        let (from, to) = reach.get_untracked();
+        let (from, to) = cursor_range.get_untracked();
         let (x, y) = cursor.get_untracked().unwrap_or((from, 0.0));
         let step = (to - from) / if event.shift_key() { 10.0 } else { 60.0 };
         let next = match event.key().as_str() {
@@ -169,25 +169,24 @@ fn Framed(
         let low = (height.get_untracked() - 1.0).max(0.0);
         cursor.set(Some((next.0.clamp(from, to), next.1.clamp(0.0, low))));
     };
-    let (readout, name) = (read, title);
     view! {
         <figure class="chart">
             <figcaption class="chart-head">
                 <h3>{move || title.get()}</h3>
                 <ExportMenu title=title drawing=node table=table />
             </figcaption>
-            <p class="chart-read" aria-hidden="true" title=move || read.get()>{move || read.get()}</p>
+            <p class="chart-read" aria-hidden="true" title=move || readout.get()>{move || readout.get()}</p>
             <div class="chart-drawing" node_ref=node style:height=move || format!("{}px", format_px(height.get()))>
                 {children()}
                 <div
                     class="chart-hand"
                     role="slider"
                     tabindex="0"
-                    aria-label=move || name.get()
+                    aria-label=move || title.get()
                     aria-valuemin="0"
                     aria-valuemax="100"
                     aria-valuenow=move || {
-                        let (from, to) = reach.get();
+                        let (from, to) = cursor_range.get();
                         let x = cursor.get().map_or(0.0, |cursor| cursor.0 - from);
                         format_px((x / (to - from).max(1.0) * 100.0).clamp(0.0, 100.0))
                     }
@@ -209,7 +208,7 @@ pub fn Chart(
     #[prop(into)] plot: Signal<Plot>,
     /// The x axis is simulated time: marks the current time and seeks on click.
     #[prop(optional)]
-    timed: bool,
+    time_axis: bool,
 ) -> impl IntoView {
     const HEIGHT: f64 = 220.0;
     let node = NodeRef::<html::Div>::new();
@@ -221,7 +220,7 @@ pub fn Chart(
             plot.axes(MARGIN_LEFT, width - MARGIN_RIGHT, MARGIN_TOP, HEIGHT - MARGIN_BOTTOM)
         })
     });
-    let read = Memo::new(move |_| {
+    let readout = Memo::new(move |_| {
         let Some((x, _)) = cursor.get() else {
             return plot.with(Plot::legend);
         };
@@ -229,19 +228,19 @@ pub fn Chart(
         plot.with(|plot| plot.readout(at))
     });
     let pick = move |x: f64| {
-        if timed {
+        if time_axis {
             player.pause();
             player.seek(axes.get_untracked().0.to_value(x) as u64);
         }
     };
     let now = move || {
         let at = axes.get().0.to_pixel(player.render_time() as f64);
-        timed.then(|| vertical_line("chart-now", at, HEIGHT))
+        time_axis.then(|| vertical_line("chart-now", at, HEIGHT))
     };
     view! {
-        <Framed title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) read=read node=node
+        <ChartFrame title=Memo::new(move |_| plot.with(|plot| plot.title.clone())) readout=readout node=node
             height=HEIGHT cursor=cursor
-            reach=Memo::new(move |_| (MARGIN_LEFT, axes.get().0.to)) on_pick=pick
+            cursor_range=Memo::new(move |_| (MARGIN_LEFT, axes.get().0.to)) on_pick=pick
             table=move |()| plot.with_untracked(Plot::table)
         >
             <svg width=move || format_px(size.get().0) height=format_px(HEIGHT) aria-hidden="true">
@@ -249,7 +248,7 @@ pub fn Chart(
                 {now}
                 {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.clamp(MARGIN_LEFT, axes.get().0.to), HEIGHT))}
             </svg>
-        </Framed>
+        </ChartFrame>
     }
 }
 
@@ -412,10 +411,10 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
             format!("{name} at {}: {}", unit::time(at), heat.format_value(amount))
         })
     };
-    let read = Memo::new(move |_| match cursor.get() {
+    let readout = Memo::new(move |_| match cursor.get() {
         None => heat.with(|heat| {
-            let log_note = if heat.scale.log { "; each paler shade is for half" } else { "" };
-            format!("The darkest: {}{log_note}", heat.format_value(heat.max_value()))
+            let log_note = if heat.scale.log { "; each lighter shade halves the value" } else { "" };
+            format!("Darkest shade: {}{log_note}", heat.format_value(heat.max_value()))
         }),
         Some((x, y)) => cell(x, y),
     });
@@ -459,8 +458,8 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
         })
     };
     view! {
-        <Framed title=Memo::new(move |_| heat.with(|heat| heat.title.to_owned())) read=read node=node height=height cursor=cursor
-            reach=Memo::new(move |_| (x_axis.get().from, x_axis.get().to)) on_pick=pick table=table
+        <ChartFrame title=Memo::new(move |_| heat.with(|heat| heat.title.to_owned())) readout=readout node=node height=height cursor=cursor
+            cursor_range=Memo::new(move |_| (x_axis.get().from, x_axis.get().to)) on_pick=pick table=table
         >
             <svg width=move || format_px(size.get().0) height=move || format_px(height.get()) aria-hidden="true">
                 {cells}
@@ -468,6 +467,6 @@ pub fn HeatMap(player: Player, #[prop(into)] heat: Signal<HeatMapData>) -> impl 
                 {move || vertical_line("chart-now", x_axis.get().to_pixel(player.render_time() as f64), height.get())}
                 {move || cursor.get().map(|(x, _)| vertical_line("chart-cursor", x.max(x_axis.get().from), height.get()))}
             </svg>
-        </Framed>
+        </ChartFrame>
     }
 }

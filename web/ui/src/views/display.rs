@@ -1,6 +1,6 @@
 //! Labels and descriptions of nodes and messages.
 
-use crate::player::fact::{InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role};
+use crate::player::session::{InFlightMessageView, MemberStatus, NodeSnapshot, PowerState, Role};
 use shardlab_layout::unit;
 
 #[must_use]
@@ -13,7 +13,7 @@ pub fn status_label(node: &NodeSnapshot) -> &'static str {
         (PowerState::Up, MemberStatus::Leaving, _) => "leaving",
         (PowerState::Up, MemberStatus::Behind, _) => "catching up",
         (PowerState::Up, MemberStatus::Suspected, _) => "suspected",
-        (PowerState::Up, MemberStatus::NonMember, Role::Storage) => "off the map",
+        (PowerState::Up, MemberStatus::NonMember, Role::Storage) => "not a member",
         (PowerState::Up, MemberStatus::NonMember, _) => "running",
     }
 }
@@ -23,6 +23,8 @@ pub fn is_serving(node: &NodeSnapshot) -> bool {
     node.power == PowerState::Up && node.member_status == MemberStatus::Serving
 }
 
+/// The CSS class that colors a node: `fault` (crashed), `waiting` (unresponsive), `moved`
+/// (transferring data), `good` (serving) or `rest` (neutral).
 #[must_use]
 pub fn status_class(node: &NodeSnapshot) -> &'static str {
     match (node.power, node.member_status) {
@@ -66,20 +68,20 @@ pub fn describe_node(node: &NodeSnapshot) -> String {
             format!("{}, {}", node.name, status_label(node))
         }
         Role::Storage => format!(
-            "{}, {}, {} keys, {} of the map",
+            "{}, {}, {} keys, owns {} of the key space",
             node.name,
             status_label(node),
             unit::count(node.keys as f64),
             unit::percent(f64::from(node.share) / 1e6)
         ),
         Role::Controller => format!("{}, {}", node.name, status_label(node)),
-        Role::IdGenerator => format!("{}, maker of ids, {}", node.name, status_label(node)),
+        Role::IdGenerator => format!("{}, ID generator, {}", node.name, status_label(node)),
         Role::Client => format!("{}, client, {}", node.name, status_label(node)),
         Role::Analyzer => format!("{}, placement analysis", node.name),
         Role::Replica => format!("{}, replica, {}", node.name, status_label(node)),
     };
     let load = node.queue.map(|queue| {
-        format!(", busy {}, {queue} messages in line", unit::percent(f64::from(node.busy) / 1e6))
+        format!(", utilization {}, {queue} messages queued", unit::percent(f64::from(node.busy) / 1e6))
     });
     summary + &fault_suffix(node) + &load.unwrap_or_default()
 }
@@ -91,7 +93,7 @@ pub fn short_name(name: &str) -> &str {
 }
 
 #[must_use]
-pub fn flight(flight: &InFlightMessageView, from: &str, to: &str) -> String {
+pub fn describe_message(flight: &InFlightMessageView, from: &str, to: &str) -> String {
     format!("{} from {from} to {to}, {}", flight.text, unit::bytes(f64::from(flight.bytes)))
 }
 

@@ -2,7 +2,7 @@
 
 use leptos::prelude::*;
 
-use crate::player::fact::{EventView, TimelineLane};
+use crate::player::session::{EventView, TimelineLane};
 use crate::player::{Player, SelectedItem};
 use shardlab_layout::unit;
 
@@ -89,7 +89,7 @@ pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
     };
     view! {
         <div class="why" data-role="why">
-            <h3>"Why? " <span class="quiet">{summary}</span></h3>
+            <h3>"Causal chain " <span class="quiet">{summary}</span></h3>
             <div class="chain"><EventList player=player events=Signal::derive(move || collapse_repeats(chain.get())) /></div>
         </div>
     }
@@ -98,7 +98,7 @@ pub fn CausalChain(player: Player, seq: u32) -> impl IntoView {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::player::fact::{EventCategory, NodeId, Time};
+    use crate::player::session::{EventCategory, NodeId, Time};
 
     fn line(seq: u32, text: &str) -> EventView {
         EventView {

@@ -6,12 +6,22 @@ use std::fmt::Write as _;
 use crate::player::Player;
 use shardlab_layout::point::format_px;
 
+#[derive(Clone, Copy, PartialEq)]
+struct Load {
+    utilization_percent: u32,
+    queue_lines: u32,
+}
+
+const PPM_PER_PERCENT: u32 = 10_000;
+const MAX_QUEUE_LINES: u32 = 8;
+
 /// A utilization bar, and a stack with one line per doubling of the queue.
 #[component]
 pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     let load = player.watch_snapshot(move |snapshot| {
         let node = snapshot.nodes.get(id as usize)?;
-        Some((node.busy / 10_000, node.queue?.checked_ilog2().map_or(0, |log| log.min(7) + 1)))
+        let queue_lines = node.queue?.checked_ilog2().map_or(0, |log| (log + 1).min(MAX_QUEUE_LINES));
+        Some(Load { utilization_percent: node.busy / PPM_PER_PERCENT, queue_lines })
     });
     let bar = move |percent: u32| {
         let (radius, fraction) = (radius.get(), f64::from(percent) / 100.0);
@@ -24,7 +34,7 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     };
     let stack = move || {
         let (radius, mut path) = (radius.get(), String::new());
-        for line in 0..load.get().map_or(0, |load| load.1) {
+        for line in 0..load.get().map_or(0, |load| load.queue_lines) {
             let y = radius * 0.7 - f64::from(line) * 3.5;
             let _ = write!(path, "M{} {}h-7", format_px(-radius - 7.0), format_px(y));
         }
@@ -32,9 +42,9 @@ pub fn Gauge(player: Player, id: u32, radius: Memo<f64>) -> impl IntoView {
     };
     view! {
         <Show when=move || load.with(Option::is_some)>
-            <g class="node-gauge" data-role="gauge" data-busy=move || load.get().map(|load| load.0.to_string())>
+            <g class="node-gauge" data-role="gauge" data-busy=move || load.get().map(|load| load.utilization_percent.to_string())>
                 <path class="gauge-bed" d=move || bar(100)></path>
-                <path class="gauge-busy" d=move || bar(load.get().map_or(0, |load| load.0))></path>
+                <path class="gauge-busy" d=move || bar(load.get().map_or(0, |load| load.utilization_percent))></path>
                 <path class="gauge-queue" d=stack></path>
             </g>
         </Show>

@@ -1,6 +1,6 @@
 //! Message glyphs, shared by the stage and the legend.
 
-use crate::player::fact::MessageClass;
+use crate::player::session::MessageClass;
 use shardlab_layout::point::format_px;
 
 /// An SVG path centered on the origin: arrowhead for a request, circle for a reply, square for

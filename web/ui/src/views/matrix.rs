@@ -9,7 +9,7 @@ use shardlab_layout::unit;
 
 const MAX_NODES: usize = 12;
 
-/// Returns `None` if no key has moved.
+/// `pairs` holds (source, destination, keys moved). Returns `None` if no key has moved.
 #[must_use]
 pub fn titled_matrix(
     cluster: &str,
@@ -19,7 +19,7 @@ pub fn titled_matrix(
     let subject = if cluster.is_empty() { "Keys".to_owned() } else { format!("{cluster}: keys") };
     (!pairs.is_empty()).then(|| {
         (
-            format!("{subject} from a row to a column"),
+            format!("{subject} moved from source (row) to destination (column)"),
             TransferMatrix::from_pairs(pairs, order, MAX_NODES),
         )
     })
@@ -44,7 +44,7 @@ fn table(title: &str, matrix: &TransferMatrix) -> impl IntoView + use<> {
         .iter()
         .map(|destination| view! { <th scope="col">{destination.clone()}</th> });
     let rest = (matrix.omitted > 0)
-        .then(|| view! { <p class="quiet">{format!("{} keys more went between others.", unit::with_commas(u64::from(matrix.omitted)))}</p> });
+        .then(|| view! { <p class="quiet">{format!("{} more keys moved between other nodes.", unit::with_commas(u64::from(matrix.omitted)))}</p> });
     let table = view! {
         <div class="compare-scroll" use:focusable role="group" aria-label=title.to_owned()><table class="matrix" data-role="moves">
             <caption>{title.to_owned()}</caption>

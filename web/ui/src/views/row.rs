@@ -6,7 +6,7 @@ use leptos::prelude::*;
 pub fn Rows(#[prop(into)] rows: Signal<Vec<(String, String)>>) -> impl IntoView {
     view! {
         <dl class="rows">
-            {move || rows.get().into_iter().map(|row| view! { <div><dt>{row.0}</dt><dd>{row.1}</dd></div> }).collect_view()}
+            {move || rows.get().into_iter().map(|(label, value)| view! { <div><dt>{label}</dt><dd>{value}</dd></div> }).collect_view()}
         </dl>
     }
 }

@@ -10,16 +10,16 @@ pub fn Button(
     #[prop(into, optional)] icon: Option<Signal<String>>,
     /// Shows only the icon; the label remains available to screen readers.
     #[prop(optional)]
-    bare: bool,
+    icon_only: bool,
     /// Extra CSS classes: `main`, `plain`, `small`.
     #[prop(into, optional)]
     class: String,
     /// Keyboard shortcut to advertise; the caller binds it.
     #[prop(into, optional)]
-    key: String,
+    shortcut: String,
     /// The `data-role` attribute, for tests and styles.
     #[prop(into, optional)]
-    role_name: String,
+    data_role: String,
     #[prop(optional)] id: Option<&'static str>,
     #[prop(into, optional)] disabled: Signal<bool>,
     /// State of a toggle button.
@@ -27,25 +27,25 @@ pub fn Button(
     pressed: Option<Signal<bool>>,
     #[prop(into)] on_press: Callback<()>,
 ) -> impl IntoView {
-    let hint = key.clone();
+    let hint = shortcut.clone();
     let title =
         move || if hint.is_empty() { label.get() } else { format!("{} ({hint})", label.get()) };
-    let class = format!("button {class}{}", if bare { " icon" } else { "" });
+    let class = format!("button {class}{}", if icon_only { " icon" } else { "" });
     view! {
         <button
             type="button"
             class=class
             id=id
             title=title
-            data-role=role_name
-            aria-label=move || bare.then(|| label.get())
-            aria-keyshortcuts=(!key.is_empty()).then_some(key)
+            data-role=data_role
+            aria-label=move || icon_only.then(|| label.get())
+            aria-keyshortcuts=(!shortcut.is_empty()).then_some(shortcut)
             aria-pressed=move || pressed.map(|state| state.get().to_string())
             disabled=move || disabled.get()
             on:click=move |_| on_press.run(())
         >
             {icon.map(|name| view! { <Icon name=name /> })}
-            {(!bare).then(|| view! { <span>{move || label.get()}</span> })}
+            {(!icon_only).then(|| view! { <span>{move || label.get()}</span> })}
         </button>
     }
 }

@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use super::store::use_stored;
 
 #[component]
-pub fn Fold(
+pub fn Collapsible(
     /// Local storage key.
     name: &'static str,
     #[prop(into)] title: Signal<String>,

@@ -6,27 +6,27 @@ use web_sys::KeyboardEvent;
 use super::icon::Icon;
 
 #[component]
-pub fn KeyHelp(
+pub fn ShortcutHelp(
     open: RwSignal<bool>,
     /// Shortcuts and their descriptions.
-    keys: Vec<(&'static str, &'static str)>,
+    shortcuts: Vec<(&'static str, &'static str)>,
 ) -> impl IntoView {
     view! {
         <Show when=move || open.get()>
-            <aside class="keys" aria-label="Keys" data-role="keys">
+            <aside class="keys" aria-label="Keyboard shortcuts" data-role="keys">
                 <div class="keys-head">
-                    <h2>"Keys"</h2>
+                    <h2>"Keyboard shortcuts"</h2>
                     <button
                         type="button"
                         class="button plain icon small"
-                        aria-label="Close the keys"
+                        aria-label="Close keyboard shortcuts"
                         on:click=move |_| open.set(false)
                     >
                         <Icon name="cross" />
                     </button>
                 </div>
                 <dl>
-                    {keys
+                    {shortcuts
                         .iter()
                         .map(|(key, description)| {
                             view! {
@@ -43,8 +43,8 @@ pub fn KeyHelp(
     }
 }
 
-/// Maps a navigation key to an index below `count` and consumes the event. Page keys move by a
-/// tenth.
+/// Maps a navigation key to an index below `count` and consumes the event. Page Up and Page Down
+/// move by a tenth of `count`.
 pub fn navigate(event: &KeyboardEvent, current: Option<usize>, count: usize) -> Option<usize> {
     let (last, page) = (count.checked_sub(1)?, (count / 10).max(1));
     let forward = |step: usize| current.map_or(0, |current| (current + step).min(last));

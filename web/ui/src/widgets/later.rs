@@ -5,7 +5,7 @@ use std::time::Duration;
 
 /// Renders its children after yielding to the event loop.
 #[component]
-pub fn Later(children: ChildrenFn) -> impl IntoView {
+pub fn Deferred(children: ChildrenFn) -> impl IntoView {
     let ready = RwSignal::new(false);
     set_timeout(move || _ = ready.try_set(true), Duration::ZERO);
     view! { <Show when=move || ready.get()>{children()}</Show> }

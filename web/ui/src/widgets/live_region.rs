@@ -5,11 +5,11 @@ use std::time::Duration;
 
 /// Throttles announcements over two seconds, keeping only the latest.
 #[component]
-pub fn LiveRegion(#[prop(into)] said: Signal<String>) -> impl IntoView {
+pub fn LiveRegion(#[prop(into)] announcement: Signal<String>) -> impl IntoView {
     let announced = RwSignal::new(String::new());
     let cooling_down = StoredValue::new(false);
     Effect::new(move || {
-        let message = said.get();
+        let message = announcement.get();
         if message.is_empty() || cooling_down.get_value() {
             return;
         }
@@ -19,7 +19,7 @@ pub fn LiveRegion(#[prop(into)] said: Signal<String>) -> impl IntoView {
             move || {
                 cooling_down.try_set_value(false);
                 if let (Some(newest), Some(previous)) =
-                    (said.try_get_untracked(), announced.try_get_untracked())
+                    (announcement.try_get_untracked(), announced.try_get_untracked())
                     && newest != previous
                 {
                     announced.set(newest);

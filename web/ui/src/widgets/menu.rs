@@ -13,7 +13,7 @@ pub fn Menu(
     #[prop(into)] icon: String,
     /// Shows the label next to the icon.
     #[prop(optional)]
-    worded: bool,
+    show_label: bool,
     children: ChildrenFn,
 ) -> impl IntoView {
     let open = RwSignal::new(false);
@@ -38,14 +38,14 @@ pub fn Menu(
         <div class="menu" node_ref=node on:focusout=on_focus_out on:keydown=on_keydown>
             <button
                 type="button"
-                class=if worded { "button plain" } else { "button plain icon" }
+                class=if show_label { "button plain" } else { "button plain icon" }
                 aria-label=label.clone()
                 title=label.clone()
                 aria-expanded=move || open.get().to_string()
                 on:click=move |_| open.update(|open| *open = !*open)
             >
                 <Icon name=icon />
-                {worded.then(|| view! { <span class="wide-only">{label.clone()}</span> })}
+                {show_label.then(|| view! { <span class="wide-only">{label.clone()}</span> })}
             </button>
             <Show when=move || open.get()>
                 <div class="menu-list" on:click=move |_| open.set(false)>{children()}</div>

@@ -46,7 +46,7 @@ pub fn NoticeBar(notice: RwSignal<Option<Notice>>) -> impl IntoView {
                                 <button
                                     type="button"
                                     class="button plain icon small"
-                                    aria-label="Close this notice"
+                                    aria-label="Dismiss"
                                     on:click=move |_| notice.set(None)
                                 >
                                     <Icon name="cross" />

@@ -20,13 +20,13 @@ pub enum ScrubAction {
 pub fn Scrubber(
     /// Playhead position as a fraction of the width; hidden outside `0..=1`.
     #[prop(into)]
-    share: Signal<f64>,
+    fraction: Signal<f64>,
     /// The formatted time, for screen readers.
     #[prop(into)]
-    said: Signal<String>,
+    time_label: Signal<String>,
     /// Current and end time in milliseconds, for screen readers.
     #[prop(into)]
-    values: Signal<(f64, f64)>,
+    times_ms: Signal<(f64, f64)>,
     #[prop(into)] on_scrub: Callback<ScrubAction>,
     children: Children,
 ) -> impl IntoView {
@@ -93,15 +93,15 @@ pub fn Scrubber(
                 class="playhead"
                 role="slider"
                 tabindex="0"
-                aria-label="Moment of the run, in milliseconds"
+                aria-label="Simulated time, in milliseconds"
                 aria-valuemin="0"
-                aria-valuemax=move || three_decimals(values.get().1)
-                aria-valuenow=move || three_decimals(values.get().0)
-                aria-valuetext=move || said.get()
+                aria-valuemax=move || three_decimals(times_ms.get().1)
+                aria-valuenow=move || three_decimals(times_ms.get().0)
+                aria-valuetext=move || time_label.get()
                 data-role="playhead"
                 on:keydown=on_keydown
-                style:transform=move || format!("translateX({}cqw)", three_decimals(share.get() * 100.0))
-                style:display=move || if (0.0..=1.0).contains(&share.get()) { "block" } else { "none" }
+                style:transform=move || format!("translateX({}cqw)", three_decimals(fraction.get() * 100.0))
+                style:display=move || if (0.0..=1.0).contains(&fraction.get()) { "block" } else { "none" }
             ></div>
         </div>
     }

@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use super::button::Button;
 use crate::player::Player;
-use crate::player::fact::Edit;
+use crate::player::session::Edit;
 
 /// Writes a seed from the browser's entropy source into the scenario, as an edit that can be undone.
 #[component]
@@ -16,5 +16,5 @@ pub fn NewSeed(
         Ok(seed) => player.rewrite(&Edit::Seed(seed.into())),
         Err(error) => leptos::logging::error!("could not draw a random seed: {error}"),
     };
-    view! { <Button label="New random seed" icon="dice" bare=true class="plain" role_name="new-seed" on_press=reseed /> }
+    view! { <Button label="New random seed" icon="dice" icon_only=true class="plain" data_role="new-seed" on_press=reseed /> }
 }

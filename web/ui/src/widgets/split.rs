@@ -12,6 +12,7 @@ use super::store::use_stored;
 #[derive(Clone, Copy)]
 pub struct PanelWidth {
     pub pixels: Memo<f64>,
+    /// Minimum and maximum width, in pixels.
     limits: (f64, f64),
     store: WriteSignal<String>,
 }
@@ -46,6 +47,7 @@ pub fn Splitter(
     right: bool,
 ) -> impl IntoView {
     let PanelWidth { pixels: width, limits, store } = width;
+    // The pointer's x position and the panel's width when the drag began.
     let drag_start = RwSignal::new(None::<(f64, f64)>);
     let node = NodeRef::<html::Div>::new();
     let sign = if right { -1.0 } else { 1.0 };

@@ -10,12 +10,12 @@ pub fn Tabs(
     label: &'static str,
     /// Name and label of each tab.
     tabs: Vec<(&'static str, &'static str)>,
-    chosen: RwSignal<&'static str>,
+    selected: RwSignal<&'static str>,
 ) -> impl IntoView {
     let names: Vec<&'static str> = tabs.iter().map(|tab| tab.0).collect();
     let on_keydown = move |event: KeyboardEvent| {
         let count = names.len();
-        let Some(index) = names.iter().position(|name| *name == chosen.get_untracked()) else {
+        let Some(index) = names.iter().position(|name| *name == selected.get_untracked()) else {
             return;
         };
         let next = match event.key().as_str() {
@@ -27,7 +27,7 @@ pub fn Tabs(
         };
         event.prevent_default();
         event.stop_propagation();
-        chosen.set(names[next]);
+        selected.set(names[next]);
         let id = format!("tab-{}", names[next]);
         if let Some(element) = document().get_element_by_id(&id) {
             let _ = element.unchecked_into::<web_sys::HtmlElement>().focus();
@@ -45,9 +45,9 @@ pub fn Tabs(
                             id=format!("tab-{name}")
                             class="tab"
                             aria-controls=format!("panel-{name}")
-                            aria-selected=move || (chosen.get() == name).to_string()
-                            tabindex=move || if chosen.get() == name { "0" } else { "-1" }
-                            on:click=move |_| { chosen.set(name); scroll_panel_into_view(name); }
+                            aria-selected=move || (selected.get() == name).to_string()
+                            tabindex=move || if selected.get() == name { "0" } else { "-1" }
+                            on:click=move |_| { selected.set(name); scroll_panel_into_view(name); }
                         >
                             {text}
                         </button>

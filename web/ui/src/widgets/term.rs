@@ -5,7 +5,7 @@ use leptos::prelude::*;
 use super::focus::focusable;
 
 #[component]
-pub fn Term(#[prop(into)] word: String, #[prop(into)] means: String) -> impl IntoView {
-    let label = format!("{word}: {means}");
-    view! { <dfn class="term" use:focusable title=means aria-label=label>{word}</dfn> }
+pub fn Term(#[prop(into)] term: String, #[prop(into)] definition: String) -> impl IntoView {
+    let label = format!("{term}: {definition}");
+    view! { <dfn class="term" use:focusable title=definition aria-label=label>{term}</dfn> }
 }

@@ -23,7 +23,7 @@ pub fn ThemeSwitch() -> impl IntoView {
     let icon = Signal::derive(move || THEMES[theme.get()].1.to_owned());
     let cycle =
         move |()| set_stored.set(THEMES[(theme.get_untracked() + 1) % THEMES.len()].0.to_owned());
-    view! { <Button label=label icon=icon bare=true class="plain" role_name="theme" on_press=cycle /> }
+    view! { <Button label=label icon=icon icon_only=true class="plain" data_role="theme" on_press=cycle /> }
 }
 
 /// Theme names with their icons.

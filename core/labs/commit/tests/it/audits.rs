@@ -20,7 +20,7 @@ fn parallel_commits_save_one_consensus_round() {
         // forced rounds, total rounds.
         for (protocol, delays, rounds, messages, forced, all) in [
             ("two-phase", 4, 2, 4 * n, 2 * n + 1, Some(2 * n + 2)),
-            ("two-phase, at-client", 2, 1, 4 * n, 2 * n + 1, Some(2 * n)),
+            ("two-phase, client-coordinated", 2, 1, 4 * n, 2 * n + 1, Some(2 * n)),
             ("parallel", 4, 1, 3 * n, n, Some(2 * n)),
             ("calvin", 4, 1, 3 * n, 1, None),
         ] {
@@ -53,7 +53,7 @@ fn parallel_commits_save_one_consensus_round() {
 fn assert_survives_every_crash_point(options: &str, invariants: &str) {
     let build_scenario = |faults: &str| {
         let audits = "at 31ms audit\nat 35ms audit\nat 2s pay 1 from 1 to 2\nat 2300ms audit";
-        let extra = format!("{audits}\n{faults}end 2400ms\nexpect no-lock-left\n{invariants}");
+        let extra = format!("{audits}\n{faults}end 2400ms\nexpect no-orphaned-locks\n{invariants}");
         single_transfer(options, 2, &extra).replace("at 10ms pay 60", "at 30ms pay 40")
     };
     let baseline = events(&run(LABS, &build_scenario("")));
@@ -74,7 +74,7 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
             let mut session = run(LABS, &scenario);
             assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
             session.seek(Time(2_400_000));
-            let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
+            let bank = session.views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
             let balance = bank.shards[1].accounts.last().expect("n2 has account 2").balance;
             assert!(balance == 101 || balance == 141, "account 2 has {balance}\n{scenario}");
             let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
@@ -82,20 +82,20 @@ fn assert_survives_every_crash_point(options: &str, invariants: &str) {
             outcomes[usize::from(balance == 141)] += 1;
         }
     }
-    println!("{options}: {outcomes:?} crashes after which it was aborted, and committed");
+    println!("{options}: [aborted, committed] = {outcomes:?}");
     assert!(outcomes[0] > 0 && outcomes[1] > 0, "{options}: {outcomes:?}");
 }
 
-const AUDIT_INVARIANTS: &str = "expect one-snapshot\nexpect fresh-audits\n";
+const AUDIT_INVARIANTS: &str = "expect consistent-audits\nexpect fresh-audits\n";
 
 #[test]
 fn audits_see_one_snapshot_after_a_crash_at_any_moment() {
-    for protocol in ["two-phase", "percolator", "two-phase, at-client", "percolator, at-client"] {
+    for protocol in ["two-phase", "percolator", "two-phase, client-coordinated", "percolator, client-coordinated"] {
         for clock in ["snapshot-reads", "hybrid 2ms", "commit-wait 2ms"] {
             assert_survives_every_crash_point(&format!("{protocol}, {clock}"), AUDIT_INVARIANTS);
         }
     }
-    for coordinator in ["", ", at-first", ", at-client"] {
+    for coordinator in ["", ", shard-coordinated", ", client-coordinated"] {
         assert_survives_every_crash_point(
             &format!("parallel, hybrid 2ms{coordinator}"),
             AUDIT_INVARIANTS,
@@ -147,7 +147,7 @@ fn a_shard_votes_above_a_read_that_it_answered_before_a_crash() {
         at 115ms restart n1
         at 120ms pay 30 from 1 to 2
         expect audits = 1
-        expect one-snapshot";
+        expect consistent-audits";
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
@@ -169,15 +169,15 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
             at 4s audit
             end 5s
             expect audits = 2
-            expect doubt-time > 0ms
-            expect one-snapshot",
+            expect in-doubt-time > 0ms
+            expect consistent-audits",
             if crashed.is_empty() { "" } else { &crash }
         );
         let mut session = run(LABS, &scenario.replace("            ", ""));
         assert_eq!(violations(&session), NO_VIOLATIONS, "{scenario}");
         for (at, sums) in [(3_000_000, [100, 100]), (5_000_000, [70, 130])] {
             session.seek(Time(at));
-            let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
+            let bank = session.views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
             assert_eq!(bank.audit, sums, "{scenario}");
         }
     }
@@ -189,8 +189,8 @@ fn shards_in_doubt_find_one_timestamp_for_a_parallel_commit() {
 fn a_deposed_leader_answers_no_audit() {
     let scenario = "transfers 2 shards, 2 accounts, two-phase, 3 replicas
         clock n1 drift -50%
-        at 50ms cut n3 n4 -> c
-        at 620ms cut n1 | n3 n4
+        at 50ms partition n3 n4 -> c
+        at 620ms partition n1 | n3 n4
         at 1s pay 30 from 1 to 2
         at 1050ms audit
         expect transferred = 1
@@ -204,7 +204,7 @@ fn duplicate_start_timestamp_is_not_used_for_commit() {
     let scenario = "transfers 2 shards, 200 accounts, 16 clients, 4 auditors, percolator, snapshot-reads, until 2s
         link coordinator oracle latency 1ms..100ms, duplicate 100%
         link c n2 latency 60ms
-        expect one-snapshot";
+        expect consistent-audits";
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
@@ -233,7 +233,7 @@ fn audit_reads_only_at_durable_sequence_numbers() {
         at 200ms pay 5 from 1 to 3
         at 300ms pay 7 from 2 to 3
         at 2s audit
-        expect one-snapshot";
+        expect consistent-audits";
     assert_eq!(bank_violations(scenario), NO_VIOLATIONS);
 }
 
@@ -244,7 +244,7 @@ fn escrow_grant_is_durable_before_it_is_sent() {
         disk n1 sync 50ms
         at 5ms pay 50 from 1 to 2
         at 50ms crash n1
-        at 55ms cut n1 | n2
+        at 55ms partition n1 | n2
         at 60ms restart n1
         at 100ms pay 50 from 1 to 3
         at 100ms pay 25 from 1 to 2
@@ -270,7 +270,7 @@ fn counters_diverge_in_partition_and_converge_after_heal() {
         let pay = "at 10ms pay 70 from 1 to 2\nat 1s pay 60 from 1 to 3";
         run(
             LABS,
-            &format!("transfers 2 shards, counters\nat 1ms cut n1 | n2\n{pay}\n{extra}end 3s\n"),
+            &format!("transfers 2 shards, counters\nat 1ms partition n1 | n2\n{pay}\n{extra}end 3s\n"),
         )
     };
     let found =
@@ -302,8 +302,8 @@ fn incompatible_options_are_rejected() {
         "parallel, commit-wait 1ms",
         "commit-wait 100ms",
         "percolator, lock-wait",
-        "calvin, at-first",
-        "escrow, at-client",
+        "calvin, shard-coordinated",
+        "escrow, client-coordinated",
         "escrow\nat 1ms pay 1 from 2 to 3",
     ] {
         let diagnostics =

@@ -15,7 +15,7 @@ fn run_bank(seed: u64, network: &str, topology: &str, script: &str) -> Session {
         LABS,
         &format!(
             "seed {seed}\n{network}transfers {topology}, 12 accounts = 100, two-phase, snapshot-reads\n{script}\nend 6s\n\
-        expect bank-total\nexpect all-or-nothing\nexpect true-answers\n"
+        expect bank-total\nexpect atomic-commit\nexpect outcome-matches-reply\n"
         ),
     );
     assert_holds(&session);
@@ -45,14 +45,14 @@ fn transactions_test02_multi_basic() {
 
 #[test]
 fn transactions_test03_no_progress() {
-    let script = "at 1s pay 30 from 1 to 2\nat 2s cut n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
-    run_bank(1, RELIABLE, "2 shards, at-first", script);
+    let script = "at 1s pay 30 from 1 to 2\nat 2s partition n1 | n2\nat 3s pay 30 from 1 to 2\nexpect transferred = 1";
+    run_bank(1, RELIABLE, "2 shards, shard-coordinated", script);
 }
 
 #[test]
 fn transactions_test04_to_test06_put_get_isolation() {
     for network in [RELIABLE, LOSSY] {
-        let script = "expect one-snapshot\nexpect transferred > 0\nexpect audits > 0";
+        let script = "expect consistent-audits\nexpect transferred > 0\nexpect audits > 0";
         run_bank(1, network, "3 shards, 3 replicas, 5 clients, 1 auditor, until 4s", script);
     }
 }
@@ -62,11 +62,11 @@ fn transactions_test07_constant_movement() {
     use crate::migration::{accounts, balances_from_trace};
     for network in [RELIABLE, LOSSY] {
         let script =
-            "expect one-snapshot\nexpect no-lock-left\nexpect relocated > 0\nexpect misrouted > 0";
+            "expect consistent-audits\nexpect no-orphaned-locks\nexpect relocated > 0\nexpect misrouted > 0";
         let topology =
             "3 shards, 3 replicas, 5 clients, 2 movers, 1 auditor, timeout 60ms, until 4s";
         let session = run_bank(1, network, topology, script);
-        let found: Vec<i64> = accounts(&session).iter().map(|it| it.2).collect();
+        let found: Vec<i64> = accounts(&session).iter().map(|(_, _, balance)| *balance).collect();
         assert_eq!(found, balances_from_trace(&session, 12, 100));
     }
 }
@@ -81,7 +81,7 @@ fn transactions_test08_to_test12_searches() {
             seed,
             UNORDERED,
             &format!("{topology}, until 4s"),
-            "expect one-snapshot\nexpect no-lock-left",
+            "expect consistent-audits\nexpect no-orphaned-locks",
         );
     }
 }

@@ -9,10 +9,10 @@ use crate::transfers::crash_points;
 
 const INVARIANTS: &str = "\
 expect bank-total
-expect all-or-nothing
-expect true-answers
+expect atomic-commit
+expect outcome-matches-reply
 expect never-overdrawn
-expect no-lock-left
+expect no-orphaned-locks
 ";
 
 fn run_checked(scenario: &str) -> Session {
@@ -23,7 +23,7 @@ fn run_checked(scenario: &str) -> Session {
 
 /// Final account number, shard number and balance of every account, sorted.
 pub(crate) fn accounts(session: &Session) -> Vec<(u32, usize, i64)> {
-    let bank = session.final_views::<Process>().find_map(fact::bank).expect("there is a bank");
+    let bank = session.final_views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
     let of_shards = (1..).zip(&bank.shards).flat_map(|(shard, it)| {
         it.accounts.iter().map(move |account| (account.number, shard, account.balance))
     });
@@ -43,14 +43,14 @@ pub(crate) fn balances_from_trace(
         (std::collections::BTreeMap::new(), vec![initial_balance; count]);
     for event in &events {
         if let Some((name, legs)) =
-            event.text.strip_prefix("wants ").and_then(|it| it.split_once(": "))
+            event.text.strip_prefix("requests ").and_then(|it| it.split_once(": "))
         {
             requested.insert(name, legs);
         }
         let name = event.text.strip_suffix(" is committed").filter(|it| it.starts_with("transfer"));
         let Some(legs) = name.and_then(|name| requested.remove(name)) else { continue };
         let numbers: Vec<usize> = legs.split(' ').filter_map(|word| word.parse().ok()).collect();
-        let [amount, from, to] = numbers[..] else { panic!("{legs} is between two accounts") };
+        let [amount, from, to] = numbers[..] else { panic!("expected a two-account transfer, found {legs}") };
         balances[from - 1] -= amount as i64;
         balances[to - 1] += amount as i64;
     }
@@ -85,7 +85,7 @@ fn migration_back_succeeds_and_to_same_shard_is_noop() {
 /// Sweeps the migration's start time from before the transfer to after it.
 #[test]
 fn concurrent_migration_and_transfer_both_commit() {
-    for options in ["", ", lock-wait", ", lock-order", ", at-first", ", at-client", ", hybrid 1ms"]
+    for options in ["", ", lock-wait", ", lock-order", ", shard-coordinated", ", client-coordinated", ", hybrid 1ms"]
     {
         for at in (88_000..112_000).step_by(500) {
             let session = run_checked(&format!(
@@ -102,7 +102,7 @@ fn concurrent_migration_and_transfer_both_commit() {
 
 #[test]
 fn migration_is_atomic_at_every_crash_point() {
-    for options in ["", ", at-first", ", snapshot-reads", ", 3 replicas"] {
+    for options in ["", ", shard-coordinated", ", snapshot-reads", ", 3 replicas"] {
         let scenario =
             format!("{BANK}{options}\nat 50ms pay 30 from 1 to 2\nat 100ms relocate 1 to n2\n");
         let baseline = run(LABS, &format!("{scenario}end 125ms"));
@@ -123,7 +123,7 @@ fn migration_is_atomic_at_every_crash_point() {
                 }
             }
         }
-        println!("two-phase{options}: the account stayed {stayed} times and went {moved} times");
+        println!("two-phase{options}: the account stayed {stayed} times and migrated {moved} times");
         assert!(stayed > 0 && moved > 20);
     }
 }
@@ -131,11 +131,11 @@ fn migration_is_atomic_at_every_crash_point() {
 #[test]
 fn invalid_migration_is_reported_at_its_line() {
     for (options, command, message) in [
-        ("saga", "relocate 1 to n2", "two-phase only"),
+        ("saga", "relocate 1 to n2", "requires `two-phase`"),
         ("two-phase", "relocate 1 to n4", "n1 to n3"),
-        ("two-phase", "relocate 13 to n1", "no account 13"),
-        ("two-phase", "relocate 1 to n0", "To which shard"),
-        ("two-phase", "relocate 1", "To which shard"),
+        ("two-phase", "relocate 13 to n1", "account 13 does not exist"),
+        ("two-phase", "relocate 1 to n0", "expected a destination shard"),
+        ("two-phase", "relocate 1", "expected a destination shard"),
     ] {
         let diagnostics =
             Session::open(LABS, &format!("transfers {options}\nat 1s {command}\n")).diagnostics();
@@ -145,7 +145,7 @@ fn invalid_migration_is_reported_at_its_line() {
         assert!(is_reported, "{diagnostics:?}");
     }
     let diagnostics = Session::open(LABS, "transfers calvin, 1 mover\n").diagnostics();
-    assert!(diagnostics[0].message.contains("two-phase only"), "{diagnostics:?}");
+    assert!(diagnostics[0].message.contains("requires `two-phase`"), "{diagnostics:?}");
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn lost_forwarding_address_reports_missing_account() {
         "{BANK}\nat 100ms relocate 1 to n2\nat 200ms crash c\nat 300ms wipe n1\nat 400ms restart n1\n\
          at 400ms restart c\nat 500ms pay 5 from 1 to 3\nend 2s"
     ));
-    assert!(events(&session).iter().any(|it| it.text.ends_with("knows nothing of an account")));
+    assert!(events(&session).iter().any(|it| it.text.ends_with("aborted (account not found)")));
 }
 
 /// The destination never prepared. The checker must notice the loss of an empty account, and
@@ -179,7 +179,7 @@ fn heuristic_commit_at_source_loses_account() {
         ),
     );
     assert!(
-        violations(&session)[0].contains("an account lies on no shard"),
+        violations(&session)[0].contains("an account exists on no shard"),
         "{:?}",
         violations(&session)
     );

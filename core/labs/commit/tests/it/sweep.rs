@@ -9,25 +9,25 @@ use shardlab_testkit::{bugs, counters, run, scale};
 use crate::LABS;
 
 const SCENARIO_TEMPLATE: &str = "\
-network  WEATHER
+network  NETWORK
 nemesis  MIX, every 200ms..900ms, lasting 50ms..900ms, from 200ms, until 6s
 end      20s
 expect   bank-total
-expect   all-or-nothing
-expect   true-answers
+expect   atomic-commit
+expect   outcome-matches-reply
 expect   never-overdrawn
-expect   no-lock-left
+expect   no-orphaned-locks
 ";
 
 const BANKS: [&str; 9] = [
     "transfers 3 shards, 12 accounts = 20, 6 clients, two-phase, until 7s",
     "transfers 3 shards, 12 accounts = 20, 6 clients, percolator, until 7s",
     "transfers 3 shards, 12 accounts = 20, 6 clients, saga, until 7s",
-    "transfers 4 shards, 8 accounts = 20, 4 clients, across 3, two-phase, at-first, until 7s",
-    "transfers 4 shards, 40 accounts = 9, 4 clients, across 3, saga, at-first, until 7s",
-    "transfers 5 shards, 40 accounts = 9, 8 clients, across 4, percolator, at-first, timeout 60ms, until 7s",
+    "transfers 4 shards, 8 accounts = 20, 4 clients, across 3, two-phase, shard-coordinated, until 7s",
+    "transfers 4 shards, 40 accounts = 9, 4 clients, across 3, saga, shard-coordinated, until 7s",
+    "transfers 5 shards, 40 accounts = 9, 8 clients, across 4, percolator, shard-coordinated, timeout 60ms, until 7s",
     "transfers 3 shards, 12 accounts = 20, 6 clients, parallel, until 7s",
-    "transfers 5 shards, 40 accounts = 9, 8 clients, across 4, parallel, at-first, until 7s",
+    "transfers 5 shards, 40 accounts = 9, 8 clients, across 4, parallel, shard-coordinated, until 7s",
     "transfers 3 shards, 12 accounts = 20, 6 clients, queued, until 7s",
 ];
 
@@ -36,52 +36,52 @@ const BANKS: [&str; 9] = [
 const AUDITED: [&str; 23] = [
     "two-phase, snapshot-reads",
     "percolator, snapshot-reads",
-    "percolator, hybrid 20ms, at-first",
+    "percolator, hybrid 20ms, shard-coordinated",
     "percolator, commit-wait 20ms",
-    "two-phase, commit-wait 20ms, at-first, across 3",
+    "two-phase, commit-wait 20ms, shard-coordinated, across 3",
     "calvin, snapshot-reads",
     "calvin, snapshot-reads, across 3",
     "escrow, stock 2000",
     "counters, stock 2000",
-    "two-phase, lock-wait, at-first, hybrid 20ms",
+    "two-phase, lock-wait, shard-coordinated, hybrid 20ms",
     "two-phase, lock-order, across 3",
-    "two-phase, at-client, snapshot-reads",
+    "two-phase, client-coordinated, snapshot-reads",
     "parallel, stock 2000",
     "3 replicas, two-phase",
-    "3 replicas, two-phase, commit-wait 20ms, at-first",
+    "3 replicas, two-phase, commit-wait 20ms, shard-coordinated",
     "3 replicas, parallel, across 3",
-    "3 replicas, parallel, at-first",
+    "3 replicas, parallel, shard-coordinated",
     "3 replicas, percolator, snapshot-reads",
-    "3 replicas, percolator, hybrid 20ms, at-client",
+    "3 replicas, percolator, hybrid 20ms, client-coordinated",
     "3 replicas, calvin, snapshot-reads, across 3",
     "3 replicas, saga, across 3",
-    "3 replicas, queued, at-first",
+    "3 replicas, queued, shard-coordinated",
     "3 replicas, escrow, stock 2000",
 ];
 
 const MIGRATING: [&str; 7] = [
     "two-phase, snapshot-reads, 2 movers",
-    "two-phase, hybrid 20ms, at-first, 1 mover",
+    "two-phase, hybrid 20ms, shard-coordinated, 1 mover",
     "two-phase, lock-wait, commit-wait 20ms, 2 movers",
     "two-phase, lock-order, across 3, 2 movers",
-    "two-phase, at-client, snapshot-reads, 3 movers",
+    "two-phase, client-coordinated, snapshot-reads, 3 movers",
     "3 replicas, two-phase, snapshot-reads, 2 movers",
-    "3 replicas, two-phase, at-first, 1 mover",
+    "3 replicas, two-phase, shard-coordinated, 1 mover",
 ];
 
 const PARALLEL_SNAPSHOTS: [&str; 5] = [
     "parallel, hybrid 20ms",
-    "parallel, hybrid 20ms, at-first, across 3",
-    "parallel, hybrid 20ms, at-client",
+    "parallel, hybrid 20ms, shard-coordinated, across 3",
+    "parallel, hybrid 20ms, client-coordinated",
     "3 replicas, parallel, hybrid 20ms, across 3",
-    "3 replicas, parallel, hybrid 20ms, at-first",
+    "3 replicas, parallel, hybrid 20ms, shard-coordinated",
 ];
 
 const FAULT_MIXES: [&str; 4] = [
-    "crash blackout pause cut one-way lose duplicate reorder slow tear double",
+    "crash blackout pause partition one-way lose duplicate reorder slow tear replay",
     "mix",
-    "crash tear pause cut",
-    "lose duplicate reorder double",
+    "crash tear pause partition",
+    "lose duplicate reorder replay",
 ];
 
 /// On the slow links, messages sent before a crash arrive after the restart.
@@ -96,8 +96,8 @@ fn coordinator_crashes(seed: u64, bank: &str) -> String {
     let (mut rng, mut scenario, mut at) = (Rng::derive(seed, 0x7466), String::new(), 300);
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
     let first = match () {
-        () if has(&["at-client"]) => "c",
-        () if has(&["at-first", "escrow", "counters"]) => "n1",
+        () if has(&["client-coordinated"]) => "c",
+        () if has(&["shard-coordinated", "escrow", "counters"]) => "n1",
         () => "coordinator",
     };
     let uses_oracle =
@@ -114,11 +114,12 @@ fn coordinator_crashes(seed: u64, bank: &str) -> String {
 }
 
 fn fault_scenario(seed: u64, bank: &str, extra: &str) -> String {
+    // The seed is a mixed-radix number: 9 banks, then 4 fault mixes, then 3 networks.
     let mix = FAULT_MIXES[(seed / 9 % 4) as usize];
     let network = NETWORKS[(seed / 36 % 3) as usize];
     let (coordinator_crashes, fault_scenario) = (
         coordinator_crashes(seed, bank),
-        SCENARIO_TEMPLATE.replace("MIX", mix).replace("WEATHER", network),
+        SCENARIO_TEMPLATE.replace("MIX", mix).replace("NETWORK", network),
     );
     // Audits count as transactions, and are serializable only with snapshot reads.
     let has = |words: &[&str]| words.iter().any(|word| bank.contains(word));
@@ -145,13 +146,13 @@ fn audited_scenario(seed: u64, options: &str, extra: &str) -> String {
         }
     }
     if has_clocks || options.contains("snapshot-reads") {
-        scenario += "expect one-snapshot\n";
+        scenario += "expect consistent-audits\n";
     }
     if options.contains("snapshot-reads") || (has_clocks && !scenario.contains("mix,")) {
         scenario += "expect fresh-audits\n";
     }
     if options.contains("lock-order") {
-        scenario += "expect lock-cycles = 0\n";
+        scenario += "expect deadlocks = 0\n";
     }
     if options.contains("counters") {
         scenario = scenario.replace("never-overdrawn", "stock-drift = 0");
@@ -182,11 +183,11 @@ fn extend_for_late_message(scenario: &str) -> Option<String> {
 /// final state.
 fn has_recovered(session: &mut Session) -> bool {
     session.seek(session.end());
-    let bank = session.views::<Process>().find_map(fact::bank).expect("there is a bank");
+    let bank = session.views::<Process>().find_map(fact::bank).expect("the scenario declares a bank");
     let sums = bank.shards.iter().map(|it| it.accounts.iter().map(|it| it.balance).sum());
     let sums: Vec<i64> = sums.collect();
     let is_idle = bank.shards.iter().all(|it| it.queued == 0);
-    let numbers = crate::migration::accounts(session).into_iter().map(|it| it.0);
+    let numbers = crate::migration::accounts(session).into_iter().map(|(number, ..)| number);
     let has_all_accounts = bank.stock.is_some() || numbers.eq(1..=12);
     is_idle && has_all_accounts && sums.iter().sum::<i64>() == bank.total && bank.audit == sums
 }
@@ -220,7 +221,7 @@ fn run_and_diagnose(scenario: &str) -> (u64, Vec<String>) {
         && extend_for_late_message(scenario)
             .is_some_and(|longer| run_scenario(&longer).1.is_empty())
     {
-        failures[0] += " It holds if its time to recover counts from its slowest message.";
+        failures[0] += " (passes if the recovery period starts after the slowest message)";
     }
     (committed, failures)
 }
@@ -243,7 +244,7 @@ fn events_lost_in_failover_leave_no_imbalance() {
 fn run_is_extended_only_for_in_flight_message() {
     let scenario_for =
         |seed| fault_scenario(seed, BANKS[7], "").replace(FAULT_MIXES[2], FAULT_MIXES[0]);
-    assert!(run_and_diagnose(&scenario_for(2_797)).1[0].ends_with("from its slowest message."));
+    assert!(run_and_diagnose(&scenario_for(2_797)).1[0].ends_with("after the slowest message)"));
     assert_eq!(extend_for_late_message(&scenario_for(7)), None);
 }
 
@@ -281,7 +282,7 @@ fn sweep(seeds: &[u64], fault_scenario: fn(u64) -> String) {
         let scenario = fault_scenario(seed);
         let exposes_partial_state =
             ["saga", "calvin", "queued", "escrow"].iter().any(|word| scenario.contains(word));
-        if exposes_partial_state { scenario } else { scenario + "expect wrong-time = 0ms\n" }
+        if exposes_partial_state { scenario } else { scenario + "expect inconsistent-time = 0ms\n" }
     };
     let [transfers] = shardlab_testkit::sweep(seeds, |seed| {
         let (transfers, violations) = run_and_diagnose(&scenario_for(seed));
@@ -298,10 +299,10 @@ fn planted_bugs_are_detected() {
         ("commit-unlogged", 0),
         ("forget-commit", 0),
         ("unlock-at-prepare", 0),
-        ("forget-all", 0),
-        ("forget-all", 2),
+        ("skip-coordinator-recovery", 0),
+        ("skip-coordinator-recovery", 2),
         ("primary-last", 1),
-        ("undo-twice", 4),
+        ("compensate-twice", 4),
     ] {
         // A slow sync widens the window between sending and durability.
         let bug = format!("bug {bug_name}\ndisk sync 40ms\n");
@@ -309,7 +310,7 @@ fn planted_bugs_are_detected() {
             |seed: &u64| !run_scenario(&fault_scenario(*seed, BANKS[bank], &bug)).1.is_empty();
         let found = (1..=60).find(failures);
         println!("{bug_name}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 days"));
+        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 seeds"));
         bugs::assert_shrinks_when_soaking(LABS, &fault_scenario(seed, BANKS[bank], &bug));
     }
 }
@@ -318,17 +319,17 @@ fn planted_bugs_are_detected() {
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn audit_anomalies_and_replicated_bugs_are_detected() {
     for (options, extra, invariant) in [
-        ("two-phase", "expect one-snapshot", "one-snapshot"),
-        ("calvin", "expect one-snapshot", "one-snapshot"),
+        ("two-phase", "expect consistent-audits", "consistent-audits"),
+        ("calvin", "expect consistent-audits", "consistent-audits"),
         ("queued", "expect fresh-audits", "fresh-audits"),
-        ("percolator, hybrid 20ms, at-first", "bug wall-stamps", "one-snapshot"),
-        ("parallel, hybrid 20ms", "bug wall-stamps", "one-snapshot"),
+        ("percolator, hybrid 20ms, shard-coordinated", "bug wall-clock-timestamps", "consistent-audits"),
+        ("parallel, hybrid 20ms", "bug wall-clock-timestamps", "consistent-audits"),
         ("percolator, hybrid 20ms", "skew c -100ms", "fresh-audits"),
         ("percolator, commit-wait 20ms", "bug no-commit-wait", "fresh-audits"),
-        ("two-phase, lock-wait, at-first", "expect lock-cycles = 0", "lock-cycles"),
-        ("calvin", "bug forget-all", "bank-total"),
+        ("two-phase, lock-wait, shard-coordinated", "expect deadlocks = 0", "deadlocks"),
+        ("calvin", "bug skip-coordinator-recovery", "bank-total"),
         ("two-phase, 2 movers", "bug move-locked", "bank-total"),
-        ("3 replicas, two-phase", "bug forget-all", "all-or-nothing"),
+        ("3 replicas, two-phase", "bug skip-coordinator-recovery", "atomic-commit"),
         ("3 replicas, two-phase", "bug prepare-unlogged", "bank-total"),
     ] {
         let violated =
@@ -336,7 +337,7 @@ fn audit_anomalies_and_replicated_bugs_are_detected() {
         let found = (1..=60).find(|seed| violated(*seed).iter().any(|it| it.contains(invariant)));
         println!("{options}, {extra}: found with seed {found:?}");
         let seed =
-            found.unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 days"));
+            found.unwrap_or_else(|| panic!("{options}, {extra}: {invariant} held for 60 seeds"));
         if extra.starts_with("bug") {
             bugs::assert_shrinks_when_soaking(
                 LABS,

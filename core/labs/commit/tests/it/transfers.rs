@@ -7,8 +7,8 @@ use crate::LABS;
 
 const INVARIANTS: &str = "\
 expect bank-total
-expect all-or-nothing
-expect true-answers
+expect atomic-commit
+expect outcome-matches-reply
 expect never-overdrawn
 ";
 
@@ -31,7 +31,7 @@ pub(crate) fn single_transfer(protocol: &str, shards: u32, extra: &str) -> Strin
 fn protocol_costs_match_literature() {
     for shards in 2..=7_u32 {
         let n = i64::from(shards);
-        let session = run(LABS, &single_transfer("two-phase, at-first", shards, "end 1s\n"));
+        let session = run(LABS, &single_transfer("two-phase, shard-coordinated", shards, "end 1s\n"));
         assert_eq!(violations(&session), Vec::<String>::new());
         assert_eq!(metric_millionths(&session, "transferred"), 1_000_000);
         assert_eq!(
@@ -79,18 +79,18 @@ fn cost_formulas_and_imbalance_match_measurements() {
     use shardlab_lab_commit::cost::TransferCost;
     let variants = [
         "two-phase",
-        "two-phase, at-first",
-        "two-phase, at-client",
+        "two-phase, shard-coordinated",
+        "two-phase, client-coordinated",
         "two-phase, commit-wait 2ms",
         "parallel",
-        "parallel, at-first",
+        "parallel, shard-coordinated",
         "two-phase, hybrid 2ms",
         "two-phase, snapshot-reads",
-        "two-phase, at-first, snapshot-reads",
+        "two-phase, shard-coordinated, snapshot-reads",
         "percolator",
-        "percolator, at-first",
+        "percolator, shard-coordinated",
         "saga",
-        "saga, at-first",
+        "saga, shard-coordinated",
         "parallel, hybrid 2ms",
         "calvin",
     ];
@@ -99,8 +99,8 @@ fn cost_formulas_and_imbalance_match_measurements() {
         let cost = session
             .final_views::<Process>()
             .find_map(TransferCost::from_view)
-            .expect("one is committed");
-        let expected = cost.formulas.expect("it has some").map(|it| i64::from(it.1) * 1_000_000);
+            .expect("a transfer committed");
+        let expected = cost.formulas.expect("the protocol has cost formulas").map(|(_, count)| i64::from(count) * 1_000_000);
         let found =
             ["transfer-messages", "transfer-writes"].map(|name| metric_millionths(&session, name));
         assert_eq!((cost.shards, found), ((shards, shards), expected), "{options}");
@@ -112,8 +112,8 @@ fn cost_formulas_and_imbalance_match_measurements() {
         let cost = session
             .final_views::<Process>()
             .find_map(TransferCost::from_view)
-            .expect("one is committed");
-        assert_eq!(cost.formulas.map(|it| it[0].1), expected);
+            .expect("a transfer committed");
+        assert_eq!(cost.formulas.map(|[(_, messages), _]| messages), expected);
         let sent = metric_millionths(&session, "transfer-messages") / 1_000_000;
         assert_eq!(sent, i64::from(expected.unwrap_or(16)));
     }
@@ -121,13 +121,13 @@ fn cost_formulas_and_imbalance_match_measurements() {
     let cost = mixed
         .final_views::<Process>()
         .find_map(TransferCost::from_view)
-        .expect("two are committed");
+        .expect("two transfers committed");
     assert_eq!((cost.shards, cost.formulas), ((2, 3), None));
     for (options, peak) in [("two-phase", 0), ("saga", 60)] {
         let session = run(LABS, &single_transfer(options, 2, "end 1s\n"));
-        let view = session.final_views::<Process>().next().expect("there is a bank");
+        let view = session.final_views::<Process>().next().expect("the scenario declares a bank");
         let imbalance =
-            view.lab_metrics().expect("it is measured").imbalance_series(view.cluster.now()).peaks;
+            view.lab_metrics().expect("the bank has metrics").imbalance_series(view.cluster.now()).peaks;
         assert_eq!(
             (imbalance[0], imbalance.iter().max(), imbalance.last()),
             (0, Some(&peak), Some(&0)),
@@ -162,7 +162,7 @@ fn money_is_conserved_at_every_crash_point() {
                         let crash = format!("at {at}us crash {node}\n");
                         let restart = restart_at.map(|at| format!("at {at}us restart {node}\n"));
                         let invariant =
-                            if restart_at.is_some() { "expect no-lock-left\n" } else { "" };
+                            if restart_at.is_some() { "expect no-orphaned-locks\n" } else { "" };
                         let restart = restart.unwrap_or_default();
                         let extra = format!("{crash}{restart}end 6s\n{invariant}");
                         let scenario = single_transfer(protocol, shards, &extra);
@@ -170,13 +170,14 @@ fn money_is_conserved_at_every_crash_point() {
                         let violated = violations(&session);
                         assert!(violated.is_empty(), "{scenario}\n{violated:#?}");
                         runs += 1;
-                        blocked += u32::from(metric_millionths(&session, "doubt-time") > 1_000_000);
+                        blocked += u32::from(metric_millionths(&session, "in-doubt-time") > 1_000_000);
                         committed += u32::from(metric_millionths(&session, "transferred") > 0);
                     }
                 }
             }
             println!(
-                "{protocol}, {shards} shards: {runs} crashes, {committed} committed, {blocked} in doubt for long"
+                "{protocol}, {shards} shards: {runs} crashes, {committed} committed, {blocked} \
+                 in doubt for over 1s"
             );
             assert!(runs > 40 && committed > 0 && committed < runs);
         }
@@ -193,7 +194,7 @@ pub(crate) fn bank_violations(scenario: &str) -> Vec<String> {
 /// `None` if the run is serializable.
 fn anomaly(scenario: &str) -> Option<String> {
     let session = run(LABS, &format!("{scenario}\nexpect serializable-transfers\n"));
-    let verdict = session.verdicts().pop().expect("it is expected");
+    let verdict = session.verdicts().pop().expect("the scenario has an expectation");
     assert!(!verdict.is_untested(), "{}\n{scenario}", verdict.reason);
     (verdict.holds != Some(true)).then_some(verdict.reason)
 }
@@ -218,15 +219,15 @@ fn each_anomaly_across_shards_is_named() {
     for (extra, expected) in [
         (
             "two-phase\nbug unlock-at-prepare\nat 100ms pay 8 from 1 to 2\nat 101ms pay 8 from 1 to 3",
-            "account 1 that transfer 1.1 had replaced (lost update)",
+            "account 1 that transfer 1.1 had overwritten (lost update)",
         ),
         (
             "saga\nat 10ms pay 90 from 2 to 3\nat 100ms pay 100 from 1 2 to 4\nat 102ms pay 5 from 1 to 3",
-            "that was taken back (G1a)",
+            "that was later compensated (G1a)",
         ),
         (
             "two-phase\nlink c n2 latency 60ms\nat 100ms audit\nat 110ms pay 30 from 1 to 2",
-            "audit 1.1 found 830 in place of 800",
+            "audit 1.1 read a total of 830 instead of 800",
         ),
     ] {
         let found = anomaly(&format!("{bank}, {extra}")).unwrap_or_default();
@@ -278,11 +279,11 @@ fn request_to_earlier_incarnation_is_not_restarted() {
                 network latency 5ms..500ms, duplicate 100%
                 {links}transfers 2 shards, 4 accounts = 100, {protocol}
                 at 100ms pay 40 from 1 to 2
-                when n2 prepared cut coordinator n1 -> n2
+                when n2 prepared partition coordinator n1 -> n2
                 when n1 applied crash coordinator
                 after 10ms restart coordinator
                 after 5ms heal
-                expect no-lock-left"
+                expect no-orphaned-locks"
             );
             assert_eq!(bank_violations(&scenario), Vec::<String>::new(), "{protocol}, seed {seed}");
         }
@@ -337,31 +338,31 @@ fn queued_transfer_responds_after_last_debit() {
 #[test]
 fn invariants_detect_partial_commits_and_leaked_locks() {
     let assert_violates = |scenario: &str, invariant: &str| {
-        let violated = bank_violations(&format!("{scenario}\nexpect no-lock-left"));
+        let violated = bank_violations(&format!("{scenario}\nexpect no-orphaned-locks"));
         assert!(
             violated.iter().any(|it| it.contains(invariant)),
-            "{invariant} holds: {violated:?}\n{scenario}"
+            "expected a violation of {invariant}, found {violated:?}\n{scenario}"
         );
     };
     let bank = "transfers 3 shards, 6 accounts = 100,";
     let forgets = format!(
-        "bug forget-all\n{bank} saga
+        "bug skip-coordinator-recovery\n{bank} saga
         at 100ms pay 30 from 1 to 2
         when n1 applied crash coordinator
         after 100ms restart coordinator"
     );
-    assert_violates(&forgets, "all-or-nothing");
+    assert_violates(&forgets, "atomic-commit");
     let heuristic = format!(
         "{bank} two-phase
         at 100ms pay 30 from 1 to 2
-        when n2 prepared cut coordinator -> n2
+        when n2 prepared partition coordinator -> n2
         every 50ms from 200ms until 2s pay 1 from 3 to 6
         at 3s resolve n2 abort"
     );
-    assert_violates(&heuristic, "all-or-nothing");
+    assert_violates(&heuristic, "atomic-commit");
     let waits =
-        format!("{bank} parallel, at-first\nat 50ms crash n2\nat 100ms pay 30 from 1 to 2\n");
-    assert_violates(&waits, "no-lock-left");
+        format!("{bank} parallel, shard-coordinated\nat 50ms crash n2\nat 100ms pay 30 from 1 to 2\n");
+    assert_violates(&waits, "no-orphaned-locks");
 }
 
 const ONE_TRANSFER: &str =
@@ -372,7 +373,7 @@ fn lost_prepare_violates_atomicity_and_response() {
     let scenario = format!("{ONE_TRANSFER}when n2 prepared crash n2\nat 1s restart n2\n");
     assert_eq!(bank_violations(&scenario), Vec::<String>::new());
     let found = bank_violations(&format!("{scenario}bug prepare-unlogged")).concat();
-    assert!(found.contains("all-or-nothing") && found.contains("true-answers"), "{found}");
+    assert!(found.contains("atomic-commit") && found.contains("outcome-matches-reply"), "{found}");
 }
 
 #[test]
@@ -380,7 +381,7 @@ fn a_shard_is_in_doubt_from_its_vote_on() {
     let crash = "when n2 prepared crash coordinator\nat 400ms restart coordinator";
     let session = run(LABS, &format!("{ONE_TRANSFER}{crash}\nend 2s\n"));
     assert_eq!(
-        metric_millionths(&session, "doubt-time"),
+        metric_millionths(&session, "in-doubt-time"),
         metric_millionths(&session, "longest-lock")
     );
 }
@@ -425,7 +426,7 @@ fn a_parallel_commit_on_one_shard_ends_without_its_coordinator() {
     let scenario = "transfers 3 shards, 6 accounts = 100, parallel
         at 100ms pay 30 from 1 to 4
         when n1 prepared crash coordinator
-        expect no-lock-left";
+        expect no-orphaned-locks";
     assert_eq!(bank_violations(scenario), Vec::<String>::new());
 }
 
@@ -456,10 +457,10 @@ fn silent_loss_appears_in_imbalance_metrics() {
         let bank = "network latency 2ms\ntransfers 3 shards, 6 accounts = 100, two-phase";
         let session =
             run(LABS, &format!("{bank}\nat 100ms pay 30 from 1 to 2\n{script}\nend 3s\n"));
-        let view = session.final_views::<Process>().next().expect("there is a bank");
+        let view = session.final_views::<Process>().next().expect("the scenario declares a bank");
         let imbalance =
-            view.lab_metrics().expect("it is measured").imbalance_series(view.cluster.now()).peaks;
+            view.lab_metrics().expect("the bank has metrics").imbalance_series(view.cluster.now()).peaks;
         assert_eq!((imbalance[0], imbalance.last()), (0, Some(&30)), "{script}");
-        assert!(metric_millionths(&session, "wrong-time") > 0, "{script}");
+        assert!(metric_millionths(&session, "inconsistent-time") > 0, "{script}");
     }
 }

@@ -131,7 +131,7 @@ impl QuorumChecker {
             if let Some(cells) = found.get(&(state.key.position(), state.key.text())) {
                 state.holders.push((node, (*cells).clone()));
             }
-            let survives = |number: u64| hints.iter().any(|(hint_id, _)| *hint_id == number);
+            let survives = |number: u64| hints.iter().any(|(stored_id, _)| *stored_id == number);
             state
                 .hints
                 .retain(|(hint_holder, number, _)| *hint_holder != node || survives(*number));
@@ -158,7 +158,8 @@ impl QuorumChecker {
         self.coverage.total_losses += excused.len() as u64;
         for acked in unexcused {
             let message = format!(
-                "a write of {} was acknowledged with {} copies; {} were lost, and none is left",
+                "a write of {} acknowledged with {} copies is on no disk, although disk faults \
+                 destroyed only {}",
                 key.text(),
                 acked.copies,
                 acked.lost.len()

@@ -4,7 +4,7 @@ use super::overlap::WriteQuorum;
 use super::state::{
     AckedWrite, DeletedVersion, LastWrite, MAX_TRACKED_WRITES, PendingOp, WriteAttempt, has_write,
 };
-use super::{QuorumChecker, QuorumInvariant};
+use super::{OpId, QuorumChecker, QuorumInvariant};
 use crate::message::CoordinatedWrite;
 use crate::record::Cells;
 use alloc::format;
@@ -17,7 +17,7 @@ use shardlab_storage::{Key, Version};
 impl QuorumChecker {
     pub(super) fn on_invoke(
         &mut self,
-        op_id: (NodeId, u32),
+        op_id: OpId,
         key: &Key,
         write_version: Option<Version>,
         (required, hints_count): (u32, bool),
@@ -98,7 +98,7 @@ impl QuorumChecker {
         }
         if context_grew {
             let message =
-                format!("a write of {} replaces more where it was tried again", key.text());
+                format!("a retried write of {} supersedes more versions than its first attempt", key.text());
             self.report_violation(QuorumInvariant::Durability, seq, message);
         }
         self.update_divergence(key, at);
@@ -106,7 +106,7 @@ impl QuorumChecker {
 
     pub(super) fn on_write_acked(
         &mut self,
-        op_id: (NodeId, u32),
+        op_id: OpId,
         dot: Dot,
         copies: u32,
         hints: u32,
@@ -158,18 +158,21 @@ impl QuorumChecker {
             let key = pending.key.text();
             let message = match (is_known, quorum_met) {
                 (false, _) => {
-                    format!("a write of {key} was acknowledged that no coordinator has taken")
+                    format!("a write of {key} was acknowledged, but no coordinator applied it")
                 }
                 (true, false) => format!(
-                    "a write of {key} that asked for {required} was acknowledged with {claimed} copies and {hints} hints"
+                    "a write of {key} with W = {required} was acknowledged with only {claimed} \
+                     replicas and {hints} hints"
                 ),
                 (true, true) if !local_quorum_met => {
                     format!(
-                        "a write of {key} was acknowledged, and {required} homes of the region had not got it"
+                        "a write of {key} was acknowledged before {required} replicas in the \
+                         local region had stored it"
                     )
                 }
                 (true, true) => format!(
-                    "a write of {key} was acknowledged with {claimed} copies and {hints} hints, and was on {disks} disks"
+                    "a write of {key} was acknowledged with {claimed} replicas and {hints} \
+                     hints, but was on {disks} disks"
                 ),
             };
             self.report_violation(QuorumInvariant::Durability, seq, message);
@@ -214,7 +217,7 @@ impl QuorumChecker {
 
     pub(super) fn on_read_completed(
         &mut self,
-        op_id: (NodeId, u32),
+        op_id: OpId,
         versions: &[Version],
         alive: u32,
         copies: u32,
@@ -232,7 +235,7 @@ impl QuorumChecker {
         let current_deletes: Vec<DeletedVersion> = state.deleted.clone();
         let no_new_writes = state.writes_started == pending.writes_at_start;
         let same =
-            |last: &LastWrite| pending.last.as_ref().is_some_and(|it| it.version == last.version);
+            |last: &LastWrite| pending.last.as_ref().is_some_and(|earlier| earlier.version == last.version);
         let last = state.last.clone().filter(same);
         if let Some(last) = last.filter(|last| no_new_writes && overlap(&last.copies)) {
             self.coverage.reads += 1;
@@ -241,7 +244,8 @@ impl QuorumChecker {
             if !sees {
                 self.coverage.stale_reads += 1;
                 let message = format!(
-                    "a read of {} asked {copies} of {} copies, and missed the last write, which was on {}",
+                    "a read of {} from {copies} of {} replicas missed the latest write, which \
+                     was acknowledged by {}",
                     pending.key.text(),
                     pending
                         .local_replicas
@@ -260,10 +264,10 @@ impl QuorumChecker {
             return;
         }
         self.coverage.deletes += 1;
-        let found = must_be_absent.iter().find(|it| versions.contains(it));
+        let found = must_be_absent.iter().find(|version| versions.contains(version));
         if found.is_some() {
             let message =
-                format!("a read found a value of {} that was deleted", pending.key.text());
+                format!("a read of {} returned a deleted value", pending.key.text());
             self.report_violation(QuorumInvariant::NoResurrection, seq, message);
         }
     }

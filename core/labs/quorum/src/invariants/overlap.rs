@@ -10,6 +10,7 @@ use shardlab_quorum::level::overlaps;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct WriteQuorum {
     all: CopyCount,
+    /// The replicas in the coordinator's region, and the copies among them.
     local: Option<(Rc<[NodeId]>, CopyCount)>,
 }
 
@@ -40,6 +41,7 @@ impl CopyCount {
     }
 }
 
+/// Number of disks that hold a write: overall and within the region of its local quorum.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct DiskCounts {
     all: u32,

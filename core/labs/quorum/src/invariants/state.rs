@@ -42,6 +42,7 @@ pub(super) struct AckedWrite {
 #[derive(Clone, Debug)]
 pub(super) struct WriteAttempt {
     pub(super) dot: Dot,
+    /// The superseded writes; `None` under last write wins.
     pub(super) replaces: Option<VersionVector>,
     pub(super) is_delete: bool,
 }
@@ -52,6 +53,7 @@ pub(super) struct KeyState {
     pub(super) replicas: Rc<[NodeId]>,
     /// Durable values by node.
     pub(super) holders: Vec<(NodeId, Rc<Cells>)>,
+    /// Durable hints as (holder, hint ID, values).
     pub(super) hints: Vec<(NodeId, u64, Rc<Cells>)>,
     pub(super) acked: Vec<AckedWrite>,
     pub(super) pending_writes: u32,
@@ -80,14 +82,19 @@ impl Keyed for KeyState {
 #[derive(Clone, Debug)]
 pub(super) struct PendingOp {
     pub(super) key: Key,
+    /// `None` for a read.
     pub(super) write_version: Option<Version>,
     /// Quorum size that the client requested.
     pub(super) required: u32,
+    /// Whether hints count toward the quorum.
     pub(super) hints_count: bool,
     /// No other write was pending at invocation.
     pub(super) uncontended: bool,
+    /// The key's `writes_started` at invocation.
     pub(super) writes_at_start: u32,
+    /// For a read, the key's last write at invocation.
     pub(super) last: Option<LastWrite>,
+    /// For a read, the versions already deleted at invocation.
     pub(super) deleted: Vec<DeletedVersion>,
     pub(super) attempts: Vec<WriteAttempt>,
     /// For `LOCAL_QUORUM`, the replicas whose responses counted.

@@ -42,7 +42,8 @@ impl Node {
         }
         self.expire_hints(ctx);
         let was_empty = self.hints.is_empty();
-        // A sloppy store's hint TTL is already infinite.
+        // The TTL runs from `since`, so `Time::NEVER` prevents expiry. A sloppy store's hint TTL is
+        // already infinite.
         let since =
             if counts_for_quorum && !self.config.spec.sloppy { Time::NEVER } else { ctx.now };
         let Some(number) = self.hints.store(replica, record.clone(), (since, ctx.now)) else {
@@ -139,7 +140,7 @@ impl Node {
                 .map(|hint| (hint.id, hint.payload.clone()))
                 .collect();
             for (number, record) in due {
-                let in_flight = self.handoffs.iter().find(|(_, hint_id)| **hint_id == number);
+                let in_flight = self.handoffs.iter().find(|(_, sent_id)| **sent_id == number);
                 let token = match in_flight.map(|(token, _)| *token) {
                     Some(token) => token,
                     None => self.next_token(),

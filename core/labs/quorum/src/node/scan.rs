@@ -102,6 +102,7 @@ impl PendingScan {
             .values()
             .filter_map(Record::newest_item)
             .filter(|it| it.value != Value::Tombstone);
+        // Appending a NUL gives the smallest key after `last_key`.
         let next = last.map(|last| Key::new(&format!("{last}\0")));
         ScanRows::new(&self.from, alive.take(count).collect(), next, Vec::new())
     }

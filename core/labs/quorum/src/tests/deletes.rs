@@ -20,7 +20,7 @@ fn tombstones_are_purged_without_resurrection() {
         assert_eq!(
             cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))),
             0,
-            "one lacks it"
+            "no tombstone may be purged while a replica lacks it"
         );
         cluster.start(NodeId(2));
         cluster.run(Duration::seconds(8));

@@ -146,7 +146,7 @@ fn quorum_hints_neither_expire_nor_resurrect() {
         Some(Process::Client(_)) | None => false,
     };
     let hint_holder =
-        (0..6).map(NodeId).find(|node| has_hints(&cluster, node)).expect("somebody keeps it");
+        (0..6).map(NodeId).find(|node| has_hints(&cluster, node)).expect("a node should hold the hint");
     cluster.crash(hint_holder);
     cluster.heal();
     cluster.delete(0, "x");
@@ -154,7 +154,7 @@ fn quorum_hints_neither_expire_nor_resurrect() {
     assert_eq!(
         cluster.count_events(|event| matches!(event, QuorumEvent::TombstonePurged(_))),
         0,
-        "a hint is left"
+        "an undelivered hint should block the purge"
     );
     cluster.apply(|world, out| world.skew(hint_holder, -60_000_000, out));
     cluster.start(hint_holder);

@@ -16,7 +16,27 @@ fn unexercised_invariants_are_untested() {
     }
 }
 
-/// Feeds the checker the events of one write by client 9.
+const WRITER: u32 = 9;
+const OTHER_CLIENT: u32 = 8;
+const THIRD_CLIENT: u32 = 7;
+const HINT_HOLDER: u32 = 4;
+
+/// The write quorum that a client requests.
+#[derive(Clone, Copy, Debug)]
+struct RequestedQuorum {
+    required: u32,
+    counts_hints: bool,
+}
+
+fn strict(required: u32) -> RequestedQuorum {
+    RequestedQuorum { required, counts_hints: false }
+}
+
+fn sloppy(required: u32) -> RequestedQuorum {
+    RequestedQuorum { required, counts_hints: true }
+}
+
+/// Feeds the checker the events of one write by `WRITER`.
 struct CheckerFixture {
     checker: QuorumChecker,
     cells: Rc<Cells>,
@@ -28,13 +48,13 @@ struct CheckerFixture {
 impl CheckerFixture {
     /// Starts with the write invoked and coordinated; its replicas are nodes 0 to 2.
     fn new() -> Self {
-        Self::with_quorum((1, true))
+        Self::with_quorum(sloppy(1))
     }
 
-    fn with_quorum((required, hints): (u32, bool)) -> Self {
+    fn with_quorum(quorum: RequestedQuorum) -> Self {
         let (mut cells, actor) = (Cells::default(), Actor(5));
         let cell = Cell { version: Version::at(7), value: Value::Text("v".into()) };
-        let dot = cells.write(&VersionVector::default(), actor, cell).expect("numbers are left");
+        let dot = cells.write(&VersionVector::default(), actor, cell).expect("the counter should not overflow");
         let replicas = (0..3).map(NodeId).collect();
         let mut fixture = Self {
             checker: QuorumChecker::default(),
@@ -43,20 +63,20 @@ impl CheckerFixture {
             replicas,
             seq: 0,
         };
-        fixture.begin((required, hints));
+        fixture.begin(quorum);
         fixture
     }
 
-    fn begin(&mut self, (required, hints): (u32, bool)) {
+    fn begin(&mut self, quorum: RequestedQuorum) {
         let (key, version) = (Key::new("x"), Version::at(7));
         self.event(
-            9,
+            WRITER,
             &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                 op: 1,
                 key,
                 version,
-                required,
-                hints_count: hints,
+                required: quorum.required,
+                hints_count: quorum.counts_hints,
             })),
         );
         self.coordinated(0, Some(VersionVector::default()));
@@ -67,7 +87,7 @@ impl CheckerFixture {
         self.event(
             node,
             &QuorumEvent::Coordinated(Box::new(CoordinatedWrite {
-                client: NodeId(9),
+                client: NodeId(WRITER),
                 op: 1,
                 key,
                 version,
@@ -96,7 +116,7 @@ impl CheckerFixture {
 
     fn acked(&mut self, copies: u32, hints: u32) {
         let dot = self.dot;
-        self.event(9, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });
+        self.event(WRITER, &QuorumEvent::WriteAcked { op: 1, dot, copies, hints });
     }
 
     fn wipe(&mut self, node: u32) {
@@ -142,7 +162,7 @@ fn ack_must_match_disk_contents() {
         let mut fixture = CheckerFixture::new();
         (0..replicas).for_each(|node| fixture.stores(node));
         if hint {
-            fixture.stores_hint(4);
+            fixture.stores_hint(HINT_HOLDER);
         }
         fixture.acked(copies, hints);
         assert_eq!(
@@ -162,16 +182,16 @@ fn ack_must_match_disk_contents() {
     (0..2).for_each(|node| fixture.stores(node));
     fixture.dot.count += 1;
     fixture.acked(2, 0);
-    assert!(!fixture.is_durable(), "nobody has taken that");
+    assert!(!fixture.is_durable(), "no replica stored the acknowledged dot");
 }
 
 #[test]
 fn only_unrepaired_disk_loss_excuses_lost_write() {
     let mut fixture = CheckerFixture::new();
-    fixture.stores_hint(4);
+    fixture.stores_hint(HINT_HOLDER);
     fixture.acked(0, 1);
-    fixture.event(4, &QuorumEvent::HintsExpired { numbers: Rc::from([0]) });
-    assert!(!fixture.is_durable(), "who gives a hint up has lost no disk");
+    fixture.event(HINT_HOLDER, &QuorumEvent::HintsExpired { numbers: Rc::from([0]) });
+    assert!(!fixture.is_durable(), "hint expiry is not a disk fault and must not excuse the loss");
     for healed in [false, true] {
         let mut fixture = CheckerFixture::new();
         (0..2).for_each(|node| fixture.stores(node));
@@ -190,7 +210,7 @@ fn only_unrepaired_disk_loss_excuses_lost_write() {
             assert!(!fixture.is_durable());
         } else {
             fixture.wipe(1);
-            assert!(fixture.is_durable(), "both disks were lost");
+            assert!(fixture.is_durable(), "losing both disks should excuse the lost write");
         }
     }
 }
@@ -234,27 +254,27 @@ fn preloaded_records_are_checked() {
 #[test]
 fn requested_quorum_overrides_coordinator_claim() {
     for (copies, hints, quorum, holds) in [
-        (2, 0, (2, false), true),
-        (1, 1, (2, false), false),
-        (1, 1, (2, true), true),
-        (1, 0, (2, true), false),
+        (2, 0, strict(2), true),
+        (1, 1, strict(2), false),
+        (1, 1, sloppy(2), true),
+        (1, 0, sloppy(2), false),
     ] {
         let mut fixture = CheckerFixture::with_quorum(quorum);
         fixture.stores(0);
         fixture.stores(1);
-        fixture.stores_hint(4);
+        fixture.stores_hint(HINT_HOLDER);
         fixture.acked(copies, hints);
         assert_eq!(fixture.is_durable(), holds, "{copies} {hints} {quorum:?}");
     }
     // A read that requested two replicas must see the write, even if the coordinator reports one.
     for required in [1, 2] {
-        let mut fixture = CheckerFixture::with_quorum((2, false));
+        let mut fixture = CheckerFixture::with_quorum(strict(2));
         fixture.stores(0);
         fixture.stores(1);
         fixture.acked(2, 0);
-        fixture.event(8, &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), required });
+        fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key: Key::new("x"), required });
         fixture.event(
-            8,
+           OTHER_CLIENT,
             &QuorumEvent::ReadCompleted { op: 1, versions: Rc::from([]), alive: 0, copies: 1 },
         );
         assert_eq!(fixture.checker.holds(QuorumInvariant::ReadsLatestWrite), required == 1);
@@ -269,7 +289,7 @@ fn client_crash_clears_pending_writes() {
             CheckerFixture { checker: QuorumChecker::default(), ..CheckerFixture::new() };
         // Another client's write is already pending.
         fixture.event(
-            8,
+           OTHER_CLIENT,
             &QuorumEvent::WriteInvoked(Box::new(WriteInvocation {
                 op: 7,
                 key: key.clone(),
@@ -279,14 +299,14 @@ fn client_crash_clears_pending_writes() {
             })),
         );
         if crashes {
-            fixture.checker.on_process_exit(NodeId(8));
+            fixture.checker.on_process_exit(NodeId(OTHER_CLIENT));
         }
-        fixture.begin((1, false));
+        fixture.begin(strict(1));
         (0..2).for_each(|node| fixture.stores(node));
         fixture.acked(2, 0);
-        fixture.event(7, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
+        fixture.event(THIRD_CLIENT, &QuorumEvent::ReadInvoked { op: 1, key, required: 2 });
         let versions = Rc::from([Version::at(7)]);
-        fixture.event(7, &QuorumEvent::ReadCompleted { op: 1, versions, alive: 1, copies: 2 });
+        fixture.event(THIRD_CLIENT, &QuorumEvent::ReadCompleted { op: 1, versions, alive: 1, copies: 2 });
         assert_eq!(
             fixture.checker.untested_reason(QuorumInvariant::ReadsLatestWrite).is_none(),
             crashes
@@ -296,7 +316,7 @@ fn client_crash_clears_pending_writes() {
 
 #[test]
 fn sibling_dropped_without_successor_is_lost() {
-    let mut fixture = CheckerFixture::with_quorum((2, false));
+    let mut fixture = CheckerFixture::with_quorum(strict(2));
     (0..2).for_each(|node| fixture.stores(node));
     fixture.acked(2, 0);
     let mut other = Cells::default();
@@ -310,16 +330,16 @@ fn sibling_dropped_without_successor_is_lost() {
 
 /// A write acknowledged at W = 2, which a read at R = 2 must observe.
 fn acknowledged() -> CheckerFixture {
-    let mut fixture = CheckerFixture::with_quorum((2, false));
+    let mut fixture = CheckerFixture::with_quorum(strict(2));
     (0..3).for_each(|node| fixture.stores(node));
     fixture.acked(2, 0);
     fixture
 }
 
 fn read_empty(fixture: &mut CheckerFixture) {
-    fixture.event(8, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
     fixture.event(
-        8,
+       OTHER_CLIENT,
         &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
     );
 }
@@ -342,13 +362,13 @@ fn duplicate_of_acked_write_is_not_new() {
 
 /// A `LOCAL_QUORUM` write to six replicas, of which the last three are local.
 fn local_quorum_write(copies: impl Iterator<Item = u32>) -> CheckerFixture {
-    let mut fixture = CheckerFixture::with_quorum((2, false));
+    let mut fixture = CheckerFixture::with_quorum(strict(2));
     fixture.checker = QuorumChecker::default();
     fixture.replicas = (0..6).map(NodeId).collect();
-    fixture.begin((2, false));
+    fixture.begin(strict(2));
     copies.for_each(|node| fixture.stores(node));
     let replicas = (3..6).map(NodeId).collect();
-    fixture.event(9, &QuorumEvent::LocalQuorumUsed { op: 1, replicas });
+    fixture.event(WRITER, &QuorumEvent::LocalQuorumUsed { op: 1, replicas });
     fixture.acked(2, 0);
     fixture
 }
@@ -358,13 +378,13 @@ fn local_quorums_intersect_within_region() {
     for (region, missed) in [(None, 0), (Some(0..3), 0), (Some(3..6), 1)] {
         let mut fixture = local_quorum_write(3..5);
         assert!(fixture.is_durable(), "{}", fixture.checker.summary(QuorumInvariant::Durability));
-        fixture.event(8, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+        fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
         if let Some(region) = region {
             let replicas = region.map(NodeId).collect();
-            fixture.event(8, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
+            fixture.event(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
         }
         fixture.event(
-            8,
+           OTHER_CLIENT,
             &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
         );
         assert_eq!(
@@ -379,11 +399,11 @@ fn local_quorums_intersect_within_region() {
         3,
         &QuorumEvent::Booted(Box::new(BootState { records, hints, replicas, wiped: false })),
     );
-    fixture.event(8, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
+    fixture.event(OTHER_CLIENT, &QuorumEvent::ReadInvoked { op: 5, key: Key::new("x"), required: 2 });
     let replicas = (3..6).map(NodeId).collect();
-    fixture.event(8, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
+    fixture.event(OTHER_CLIENT, &QuorumEvent::LocalQuorumUsed { op: 5, replicas });
     fixture.event(
-        8,
+       OTHER_CLIENT,
         &QuorumEvent::ReadCompleted { op: 5, versions: Rc::from([]), alive: 0, copies: 2 },
     );
     assert_eq!(fixture.checker.coverage().reads, 0);
@@ -391,6 +411,6 @@ fn local_quorums_intersect_within_region() {
 
 #[test]
 fn remote_copies_do_not_count_for_local_quorum() {
-    assert!(!local_quorum_write(2..4).is_durable(), "two copies, and one of them is near");
-    assert!(!local_quorum_write(0..2).is_durable(), "two copies, and both are far");
+    assert!(!local_quorum_write(2..4).is_durable(), "only one of the two copies is in the local region");
+    assert!(!local_quorum_write(0..2).is_durable(), "both copies are in the remote region");
 }

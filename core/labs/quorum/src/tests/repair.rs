@@ -73,7 +73,7 @@ fn repair_completes_across_multiple_pages() {
     let mut cluster = TestCluster::new(20, 3, spec, &[]);
     // More than two pages of keys, all in one Merkle leaf.
     let keys = (0..u64::MAX).map(|number| Key::new(&format!("k{number}")));
-    let keys = keys.filter(|key| key.position() >> 58 == 0).take(600);
+    let keys = keys.filter(|key| key.position() >> (u64::BITS - crate::node::MERKLE_DEPTH) == 0).take(600);
     let client = NodeId(cluster.nodes);
     for (number, key) in keys.enumerate() {
         let value = Box::new(Value::Text("v".into()));

@@ -1,6 +1,6 @@
 //! Compares the number of versions per read with Dynamo (DeCandia et al., SOSP 2007, §6.3).
 //!
-//! The paper attributes divergent shopping carts to concurrent writers, mostly robots, rather than
+//! The paper attributes divergent shopping carts to concurrent writers, mostly automated clients ("robots"), rather than
 //! to failures. It does not give their frequency, so we calibrate that from its share of
 //! multi-version reads. The test shows that versions are bounded by the number of concurrent
 //! writers and that failures alone create none.
@@ -21,14 +21,15 @@ use shardlab_sim::{
 use shardlab_storage::{Key, Value};
 
 const NODES: u32 = 5;
-/// A customer's browser, and robots.
+/// One customer's browser and three robots.
 const CLIENTS: u32 = 4;
 const CARTS: u64 = 50;
 
 #[derive(Clone, Copy)]
 struct CartWorkload {
+    /// Number of read-modify-write rounds, each on one cart.
     visits: u64,
-    /// Visits per million in which robots write the same cart concurrently.
+    /// Rounds per million in which robots write the same cart concurrently.
     robots_ppm: u32,
     /// Enables crashes and partitions.
     failures: bool,
@@ -62,8 +63,9 @@ impl TestCluster {
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
             };
+            let (timeout, deadline) = (Duration::millis(150), Duration::millis(600));
             let config =
-                Rc::new(ClientConfig::new((Duration::millis(150), Duration::millis(600)), start));
+                Rc::new(ClientConfig::new((timeout, deadline), start));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
         let mut cluster = Self { world, versions: BTreeMap::new(), failed: 0 };
@@ -73,9 +75,9 @@ impl TestCluster {
         cluster
     }
 
-    fn apply(&mut self, apply: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
+    fn apply(&mut self, action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>)) {
         let mut out = Vec::new();
-        apply(&mut self.world, &mut out);
+        action(&mut self.world, &mut out);
         for event in out {
             match event.kind {
                 SimEventKind::Traced(NodeEvent::Lab(QuorumEvent::ReadCompleted {
@@ -131,7 +133,7 @@ impl TestCluster {
     }
 }
 
-/// In each visit, every writer reads the cart and writes it back.
+/// In each round, every writer reads the cart and writes it back.
 fn run_workload(run: CartWorkload) -> TestCluster {
     let (mut cluster, mut rng) = (TestCluster::new(7), Rng::derive(7, 23));
     for visit in 0..run.visits {

@@ -20,7 +20,8 @@ fn every_planted_bug_has_a_pinned_failing_case() {
 #[test]
 #[ignore = "full tier: shrinking reruns each scenario many times"]
 fn pinned_cases_shrink_to_a_few_statements() {
+    const MAX_STATEMENTS: usize = 14;
     for case in bugs::pinned_cases(env!("CARGO_MANIFEST_DIR")) {
-        bugs::assert_shrinks(LABS, &case.text, 14);
+        bugs::assert_shrinks(LABS, &case.text, MAX_STATEMENTS);
     }
 }

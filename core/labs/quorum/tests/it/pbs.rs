@@ -40,6 +40,8 @@ impl LatencyModel {
     }
 }
 
+// The paper's fits to production latencies at LinkedIn (LNKD-SSD, LNKD-DISK) and Yammer (YMMR).
+
 const SSD: LatencyModel =
     LatencyModel { pareto_share: 0.9122, pareto_min: 0.235, alpha: 10.0, lambda: 1.66 };
 const DISK_WRITE: LatencyModel =
@@ -57,6 +59,7 @@ enum NetworkModel {
     RandomReplica,
 }
 
+/// Min-heap entry: (due time in microseconds, index into `in_flight`, recipient's node ID).
 type Delivery = Reverse<(u64, u64, u32)>;
 
 struct TestCluster {
@@ -219,6 +222,7 @@ fn t_visibility(
         let at = cluster.now + Duration((after_ms * 1_000.0) as u64);
         cluster.run(Some(at));
         cluster.now = at;
+        // The version read is 1 if the write is visible and 0 otherwise.
         found += cluster.get(others[1], &key);
     }
     found as f64 * 100.0 / trials as f64
@@ -247,7 +251,7 @@ fn staleness_matches_pbs_paper() {
     let ssd = NetworkModel::Latency { write: SSD, rest: SSD };
     let disk = NetworkModel::Latency { write: DISK_WRITE, rest: SSD };
     let ymmr = NetworkModel::Latency { write: YMMR_WRITE, rest: YMMR_REST };
-    println!("model  R W   after      paper     here");
+    println!("model  R W   after      paper measured");
     let mut mismatches = Vec::new();
     for (name, network, quorum, after_ms, paper, tolerance) in [
         ("SSD", ssd, (1, 1), 0.0, 97.4, 0.6),
@@ -266,7 +270,7 @@ fn staleness_matches_pbs_paper() {
         );
         if (measured - paper).abs() > tolerance + 1e-9 {
             mismatches.push(format!(
-                "{name} {quorum:?} after {after_ms} ms: {paper} there, {measured} here"
+                "{name} {quorum:?} after {after_ms} ms: published {paper}, measured {measured}"
             ));
         }
     }
@@ -275,7 +279,7 @@ fn staleness_matches_pbs_paper() {
         let measured = k_staleness(versions, 4_000);
         println!("k={versions:2}  {paper:6.1} % {measured:6.1} %");
         if (measured - paper).abs() > 2.5 {
-            mismatches.push(format!("k={versions}: {paper} there, {measured} here"));
+            mismatches.push(format!("k={versions}: published {paper}, measured {measured}"));
         }
     }
     assert!(mismatches.is_empty(), "\n{}", mismatches.join("\n"));

@@ -6,7 +6,7 @@ use crate::LABS;
 
 const REGRESSIONS: &[&str] = &[
     "\
-title    clock set back to the start
+title    client clock jumps backward under last write wins
 seed     1
 end      9s
 quorum   3 nodes, 3 replicas, lww
@@ -17,12 +17,12 @@ at 2s    c1: put x second
 at 3s    c1: put x third
 at 4s    c1: put x fourth
 at 5s    c2: get x
-expect   sees-last
+expect   quorum-intersection
 expect   linearizable
 expect   fresh
 ",
     "\
-title    a client starts anew and counts from the start
+title    a restarted client ignores replies to its previous incarnation
 seed     1
 end      10s
 quorum   3 nodes, 3 replicas
@@ -30,7 +30,7 @@ disk     sync 40ms
 at 1s    c1: put x one
 at 1010ms crash c1
 at 1020ms restart c1
-at 1025ms cut c1 -> n1 n2 n3
+at 1025ms partition c1 -> n1 n2 n3
 at 1030ms c1: put y two
 at 3s    heal
 at 5s    c2: get y
@@ -39,7 +39,7 @@ expect   linearizable
 expect   durable
 ",
     "\
-title    a node tells what is not on its disk, and falls
+title    a replica is read while its write is unsynced, then crashes
 seed     2
 end 20s
 quorum   3 nodes, 3 replicas, no anti-entropy, wait 400ms, timeout 2s, deadline 4s
@@ -47,7 +47,7 @@ disk     n1 sync 300ms
 network  latency 1ms
 at 100ms c1: put w warm
 at 1s    c1: put x a
-at 1005ms cut n1 | n2 n3
+at 1005ms partition n1 | n2 n3
 at 1010ms c2: put x b
 at 1030ms heal
 at 1040ms c3: get x by ALL
@@ -57,7 +57,7 @@ at 1800ms restart n1
 expect   converged
 ",
     "\
-title    W=2 sloppy on one disk
+title    one disk cannot satisfy a sloppy quorum of two
 seed     1
 end      6s
 quorum   3 nodes, 3 replicas, read 2, write 2, sloppy
@@ -70,7 +70,7 @@ expect   durable
 expect   failed = 1
 ",
     "\
-title    ALL by hints
+title    hints do not satisfy ALL
 seed     1
 end      8s
 quorum   6 nodes, 3 replicas, sloppy, no anti-entropy
@@ -82,7 +82,7 @@ at 1s    c4: put d 1 by ALL
 expect   failed = 4
 ",
     "\
-title    LOCAL_QUORUM by hints for the other region
+title    hints for a remote region do not satisfy LOCAL_QUORUM
 seed     1
 end      8s
 quorum   8 nodes, 6 replicas, sloppy, no anti-entropy
@@ -91,11 +91,11 @@ region   us: n5 n6 n7 n8
 network  latency 1ms
 link     n1 n2 n3 n4 | n5 n6 n7 n8 latency 60ms
 at 500ms crash n5 n6 n7 n8
-at 500ms cut n1 | n2
-at 500ms cut n1 | n3
-at 500ms cut n1 | n4
-at 500ms cut n2 | n3 n4
-at 500ms cut n3 | n4
+at 500ms partition n1 | n2
+at 500ms partition n1 | n3
+at 500ms partition n1 | n4
+at 500ms partition n2 | n3 n4
+at 500ms partition n3 | n4
 at 1s    c1: put a 1 by LOCAL_QUORUM
 at 1s    c2: put b 1 by LOCAL_QUORUM
 at 1s    c3: put c 1 by LOCAL_QUORUM
@@ -103,7 +103,7 @@ at 1s    c4: put d 1 by LOCAL_QUORUM
 expect   failed = 4
 ",
     "\
-title    a tombstone that nobody keeps counts as a copy
+title    a replica with a fast clock stores the tombstone that it acknowledges
 seed     1
 end      12s
 quorum   3 nodes, 3 replicas, no hints, no anti-entropy, no read-repair
@@ -117,11 +117,11 @@ at 4s    c1: get x
 at 5s    crash n1
 at 5s    restart n2
 at 7s    c2: get x
-expect   sees-last
-expect   deleted-stays
+expect   quorum-intersection
+expect   no-resurrection
 ",
     "\
-title    a client whose clock lags deletes: a home that lacks the key drops the tombstone and calls it kept
+title    a replica without the key stores a tombstone from a client with a slow clock
 seed     1
 quorum   3 nodes, 3 replicas, no hints, no anti-entropy, no read-repair
 at 100ms c1: put z warm
@@ -136,11 +136,11 @@ at 16s   crash n1
 at 16s   restart n2
 at 18s   c2: get x
 end 20s
-expect   deleted-stays
-expect   sees-last
+expect   no-resurrection
+expect   quorum-intersection
 ",
     "\
-title    sloppy ack by hints that are given up
+title    hints that count toward a sloppy quorum do not expire
 seed     1
 end      22s
 quorum   6 nodes, 3 replicas, read 2, write 2, sloppy
@@ -158,15 +158,15 @@ expect   fresh
 expect   converged
 ",
     "\
-title    a hint that outlives the tombstone, as its keeper's clock was set back
+title    a hint does not resurrect a value after its holder's clock jumps backward
 seed     1
 end      30s
 quorum   4 nodes, 3 replicas, sloppy, tombstones keep 2s, no anti-entropy, no read-repair
 at 500ms c1: put z warm
-at 800ms cut n2 | n1 n3 n4 c1
+at 800ms partition n2 | n1 n3 n4 c1
 at 1s    c1: put x v
 at 1500ms heal
-at 1500ms cut n1 -> n2
+at 1500ms partition n1 -> n2
 at 1500ms skew n1 -60s
 at 2s    c1: get x
 at 2500ms c1: delete x by ALL
@@ -174,12 +174,12 @@ at 3s    c2: get x
 at 20s   heal
 at 25s   c2: get x
 at 26s   c2: get x by ALL
-expect   deleted-stays
+expect   no-resurrection
 expect   fresh
-expect   sees-last
+expect   quorum-intersection
 ",
     "\
-title    a client whose clock lags gets no hints
+title    writes from a client with a slow clock are still hinted
 seed     1
 end      40s
 quorum   6 nodes, 3 replicas, sloppy
@@ -195,7 +195,7 @@ at 27s   c1: put f 1
 expect   failed = 0
 ",
     "\
-title    a home is emptied while another one is away
+title    a replica is wiped while another is down
 seed     1
 end      20s
 quorum   3 nodes, 3 replicas
@@ -204,14 +204,14 @@ at 2s    crash n3
 at 4s    wipe n1
 at 4500ms restart n1
 at 8s    restart n3
-at 14s   quiet c
-expect   sees-last
-expect   kept
-expect   deleted-stays
+at 14s   stop-traffic c
+expect   quorum-intersection
+expect   no-lost-writes
+expect   no-resurrection
 expect   converged
 ",
     "\
-title    emptied in turn under load, without any other repair
+title    rolling wipes under load, without anti-entropy or read repair
 seed     2
 end      30s
 load     2000 keys \"user:{n}\"
@@ -225,14 +225,14 @@ at 13s   wipe n3
 at 13100ms restart n3
 at 18s   wipe n4
 at 18100ms restart n4
-at 24s   quiet c
-expect   sees-last
-expect   kept
+at 24s   stop-traffic c
+expect   quorum-intersection
+expect   no-lost-writes
 expect   converged
 expect   durable
 ",
     "\
-title    emptied, and down again in the middle of being filled
+title    a wiped replica crashes during its rebuild
 seed     3
 end      20s
 load     4000 keys \"user:{n}\"
@@ -245,11 +245,11 @@ at 2500ms restart n1
 at 2530ms crash n1
 at 3s    restart n1
 every 100ms from 2200ms until 8s c1: get user:7
-expect   kept
+expect   no-lost-writes
 expect   converged
 ",
     "\
-title    a hint outlives its keeper's sleep and the tombstone
+title    a hint holder is down for longer than the tombstone grace period
 seed     7
 end      40s
 quorum   6 nodes, 3 replicas, sloppy, tombstones keep 1s
@@ -257,30 +257,30 @@ traffic  c: 40/s, 40% put 40% get 20% delete, keys uniform of 8, 3 clients
 at 1s    crash n1 n2
 at 3s    crash n4 n5
 at 3100ms restart n1 n2
-at 4s    quiet c
+at 4s    stop-traffic c
 at 14s   restart n4 n5
 at 25s   traffic r: 20/s, 100% get, keys uniform of 8, 3 clients
-expect   deleted-stays
-expect   sees-last
+expect   no-resurrection
+expect   quorum-intersection
 expect   converged
 ",
     "\
-title    a home hears everything and nobody hears it
+title    one-way partitions of a replica
 seed     8
 end      25s
 quorum   5 nodes, 3 replicas, tombstones keep 2s
 traffic  c: 50/s, 40% put 40% get 20% delete, keys uniform of 8, 3 clients
-at 2s    cut n1 -> n2 n3 n4 n5
+at 2s    partition n1 -> n2 n3 n4 n5
 at 8s    heal
-at 8s    cut n2 n3 n4 n5 -> n1
+at 8s    partition n2 n3 n4 n5 -> n1
 at 14s   heal
-at 16s   quiet c
-expect   deleted-stays
-expect   sees-last
+at 16s   stop-traffic c
+expect   no-resurrection
+expect   quorum-intersection
 expect   converged
 ",
     "\
-title    one writer, a bad network: never two values
+title    a single writer on an unreliable network creates no siblings
 seed     9
 end      25s
 quorum   5 nodes, 3 replicas, timeout 60ms
@@ -290,14 +290,14 @@ at 500ms duplicate 20%
 at 500ms reorder 20%
 at 500ms lose 10%
 at 20s   lose 0%
-at 20s   quiet c
-nemesis  crash cut pause slow, every 300ms..1s, lasting 200ms..1s, from 1s, until 18s
+at 20s   stop-traffic c
+nemesis  crash partition pause slow, every 300ms..1s, lasting 200ms..1s, from 1s, until 18s
 expect   siblings = 0
-expect   sees-last
+expect   quorum-intersection
 expect   converged
 ",
     "\
-title    regions apart, local quorums on both sides
+title    partitioned regions each serve local quorums
 seed     10
 end      25s
 quorum   6 nodes, 6 replicas
@@ -309,40 +309,40 @@ every 200ms from 500ms until 12s c1: put x eu by LOCAL_QUORUM
 every 250ms from 500ms until 12s c3: put x us by LOCAL_QUORUM
 every 150ms from 500ms until 12s c2: get x by LOCAL_QUORUM
 every 150ms from 500ms until 12s c4: get x by LOCAL_QUORUM
-at 3s    cut n1 n2 n3 c1 c2 | n4 n5 n6 c3 c4
+at 3s    partition n1 n2 n3 c1 c2 | n4 n5 n6 c3 c4
 at 8s    heal
 expect   converged
 ",
     "\
-title    full, lying and torn disks
+title    full disks, false sync acknowledgements and torn writes
 seed     11
 end      30s
 quorum   6 nodes, 3 replicas, sloppy, tombstones keep 2s
 traffic  c: 60/s, 50% put 40% get 10% delete, keys uniform of 10, 5 clients
-nemesis  full lie tear corrupt wipe crash double jump, every 100ms..600ms, lasting 100ms..1s, from 1s, until 18s
-at 20s   quiet c
-expect   sees-last
-expect   kept
-expect   deleted-stays
+nemesis  full lie tear corrupt wipe crash replay jump, every 100ms..600ms, lasting 100ms..1s, from 1s, until 18s
+at 20s   stop-traffic c
+expect   quorum-intersection
+expect   no-lost-writes
+expect   no-resurrection
 expect   converged
 ",
     "\
-title    a delete on one disk
+title    an unacknowledged delete reaches only one disk, which is then wiped
 seed     1
 end      20s
 quorum   4 nodes, 3 replicas, sloppy, lww, tombstones keep 1s, no anti-entropy, no read-repair
 at 500ms crash n2 n3
 at 1s    c1: put x one
-at 2500ms cut n1 | n4 c1
+at 2500ms partition n1 | n4 c1
 at 2600ms c1: delete x by ALL
 at 5s    heal
 at 12s   wipe n4
 at 12100ms restart n2 n3 n4
 at 17s   c2: get x
-expect   kept
+expect   no-lost-writes
 ",
     "\
-title    LOCAL_QUORUM goes abroad
+title    LOCAL_QUORUM does not fail over to a remote region
 seed     1
 end      8s
 quorum   6 nodes, 6 replicas, no anti-entropy, no read-repair
@@ -351,7 +351,7 @@ region   us: n4 n5 n6
 network  latency 1ms
 link     n1 n2 n3 | n4 n5 n6 latency 60ms
 at 500ms c1: put x old by ALL
-at 1s    cut n1 n2 n3 | n4 n5 n6
+at 1s    partition n1 n2 n3 | n4 n5 n6
 at 1100ms c1: put x new by LOCAL_QUORUM
 at 1500ms c1: get x by LOCAL_QUORUM
 at 1600ms crash n1 n2
@@ -364,7 +364,7 @@ expect   fresh
 /// Scenarios outside the fault model, with the invariants that they must violate.
 const EXPECTED_VIOLATIONS: &[(&str, &[&str])] = &[(
     "\
-title    an acknowledged put comes a second time after its delete was forgotten
+title    a duplicate put arrives after the key's tombstone was purged
 seed     1
 end      8s
 network  latency 1ms
@@ -374,12 +374,12 @@ at 500ms c1: put x old
 at 1500ms c2: get x
 at 1600ms c2: delete x by ALL
 at 6s    c3: get x by ALL
-expect   deleted-stays
-expect   sees-last
+expect   no-resurrection
+expect   quorum-intersection
 expect   fresh
 expect   failed = 0
 ",
-    &["deleted-stays", "sees-last", "fresh"],
+    &["no-resurrection", "quorum-intersection", "fresh"],
 )];
 
 const LOCAL_QUORUM_SCENARIO: &str = "\
@@ -393,8 +393,8 @@ link     n1 n2 n3 | n4 n5 n6 latency 60ms
 every 50ms from 1s until 5s c1: put x near by LOCAL_QUORUM
 every 50ms from 1020ms until 5s c1: get x by LOCAL_QUORUM
 end      6s
-expect   sees-last
-expect   judged-reads > 70
+expect   quorum-intersection
+expect   checked-reads > 70
 expect   fresh
 ";
 

@@ -1,4 +1,5 @@
-//! Drives the quorum store directly in the simulator under random faults.
+//! Swarm testing (Groce et al., ISSTA 2012): each seed picks a configuration and random faults, and
+//! drives the quorum store directly in the simulator.
 //!
 //! Every second seed adds disk, clock, client and message faults; half of those span several
 //! regions. Membership is fixed.
@@ -31,7 +32,7 @@ fn invariants_hold_under_random_faults() {
                 let divergent: Vec<&str> =
                     run.checker.divergent_keys().map(|(key, _)| key.text()).collect();
                 failures.push(format!(
-                    "day {seed}: {invariant:?}: {summary} {divergent:?}; {:?}",
+                    "seed {seed}: {invariant:?}: {summary} {divergent:?}; {:?}",
                     run.spec
                 ));
             }

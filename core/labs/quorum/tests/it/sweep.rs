@@ -11,11 +11,11 @@ traffic  d: 4/s, 100% delete, keys uniform of 6, 2 clients
 link     d1 -> n1 n2 latency 900ms
 nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 15s
 end      27s
-at 16s   quiet c
-at 16s   quiet d
-expect   sees-last
-expect   kept
-expect   deleted-stays
+at 16s   stop-traffic c
+at 16s   stop-traffic d
+expect   quorum-intersection
+expect   no-lost-writes
+expect   no-resurrection
 expect   converged
 ";
 
@@ -29,10 +29,10 @@ const CLUSTERS: [&str; 5] = [
 
 /// All faults, a seed-dependent subset, or repeated wipes.
 const FAULT_MIXES: [&str; 4] = [
-    "crash blackout pause wipe cut one-way lose duplicate reorder slow skew jump corrupt tear full lie double",
+    "crash blackout pause wipe partition one-way lose duplicate reorder slow skew jump corrupt tear full lie replay",
     "mix",
     "mix",
-    "wipe crash cut wipe",
+    "wipe crash partition wipe",
 ];
 
 fn scenario(seed: u64) -> String {
@@ -47,9 +47,9 @@ fn invariants_hold_for_all_seeds() {
     let totals = sweep(&seeds, |seed| {
         let session = run_headless(LABS, &scenario(seed));
         assert_eq!(session.diagnostics(), []);
-        let names = ["judged-reads", "repaired-records", "collected", "handed-over", "operations"];
+        let names = ["checked-reads", "repaired-records", "tombstones-purged", "hints-delivered", "operations"];
         let verdicts = session.verdicts();
-        let untested = ["sees-last", "deleted-stays", "converged", "kept"]
+        let untested = ["quorum-intersection", "no-resurrection", "converged", "no-lost-writes"]
             .map(|name| u64::from(verdicts.iter().any(|it| it.text == name && it.is_untested())));
         let counts = [&counters(&session, names)[..], &untested].concat();
         (<[u64; 9]>::try_from(counts).expect("nine counters"), violations(&session))
@@ -63,6 +63,6 @@ fn invariants_hold_for_all_seeds() {
     assert!(checked > runs * 100 && repaired > runs && collected > runs);
     assert!(delivered > runs && operations > runs * 300);
     assert!(untested.iter().all(|count| 10 * count < runs));
-    // Only the minority of schedules that lose a disk exercise `kept`.
+    // Only the minority of schedules that lose a disk exercise the durability invariant.
     assert!(10 * kept_untested < 9 * runs);
 }

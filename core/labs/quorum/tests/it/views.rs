@@ -13,7 +13,7 @@ use crate::LABS;
 /// Runs a gallery scenario and seeks to `micros`.
 fn session_at(name: &str, micros: u64) -> Session {
     let file = files::root().join("static/scenarios/quorum").join(name);
-    let scenario = fs::read_to_string(file).expect("the scenario is there");
+    let scenario = fs::read_to_string(file).expect("the gallery scenario should be readable");
     let mut session = Session::open(LABS, &scenario);
     while !session.compute(1_000) {}
     session.seek(Time(micros));
@@ -44,8 +44,8 @@ fn hints_are_shown_until_delivered() {
 #[test]
 fn key_view_shows_stale_replica_and_hint_holder() {
     let session = session_at("quorum-hints.lab", 3_000_000);
-    let key = most_divergent_key(session.site(0)).expect("something is written");
-    let found = key_replicas(session.site(0), &key).expect("it is a quorum store");
+    let key = most_divergent_key(session.site(0)).expect("a key should have been written");
+    let found = key_replicas(session.site(0), &key).expect("the cluster should have storage nodes");
     let replicas: Vec<_> =
         found.copies.iter().filter(|copy| copy.preference_rank.is_some()).collect();
     assert_eq!(
@@ -54,21 +54,21 @@ fn key_view_shows_stale_replica_and_hint_holder() {
     );
     let stale: Vec<_> = replicas.iter().filter(|copy| !copy.is_newest).collect();
     assert!(stale.len() == 1 && stale[0].name == "n2" && !stale[0].is_up, "{found:?}");
-    let hint_holder = found.copies.iter().find(|copy| !copy.hints.is_empty()).expect("a keeper");
+    let hint_holder = found.copies.iter().find(|copy| !copy.hints.is_empty()).expect("a node should hold a hint");
     assert_eq!(hint_holder.hints[0].0, "n2");
     assert!(
-        found.summary.starts_with("2 of 3 homes have everything; n2 not."),
+        found.summary.starts_with("2 of 3 replicas are up to date; stale: n2."),
         "{}",
         found.summary
     );
     assert!(
-        found.summary.contains(&format!("{} keeps it for n2.", hint_holder.name)),
+        found.summary.contains(&format!("{} holds a hint for n2.", hint_holder.name)),
         "{}",
         found.summary
     );
-    // The panel "Where does my key go?" names the same nodes in the same order.
+    // The key lookup panel names the same nodes in the same order.
     let location = session.locate_key(&key).into_iter().find(|view| view.cluster == Some(0));
-    let location = location.expect("the store has a rule");
+    let location = location.expect("the cluster should locate the key");
     let names: Vec<&str> = replicas.iter().map(|copy| copy.name.as_str()).collect();
     assert_eq!(names[0], location.owner);
     assert_eq!(&names[1..], location.replicas);
@@ -82,21 +82,21 @@ fn siblings_are_shown_until_resolved() {
         session_at("quorum-siblings.lab", 11_500_000),
     );
     assert_eq!(most_divergent_key(diverged.site(0)).as_deref(), Some("cart"));
-    let found = key_replicas(diverged.site(0), "cart").expect("it is a quorum store");
+    let found = key_replicas(diverged.site(0), "cart").expect("the cluster should have storage nodes");
     assert!(found.copies.iter().all(|copy| copy.values.len() == 2), "{found:?}");
-    assert!(found.summary.contains("2 values stand side by side"), "{}", found.summary);
+    assert!(found.summary.contains("Concurrent writes left 2 siblings"), "{}", found.summary);
     assert!(diverged.snapshot().nodes[0].badges.iter().any(|sign| sign == "1 × siblings"));
-    let found = key_replicas(resolved.site(0), "cart").expect("it is a quorum store");
+    let found = key_replicas(resolved.site(0), "cart").expect("the cluster should have storage nodes");
     assert!(found.copies.iter().all(|copy| copy.values == ["milk, bread, eggs"]), "{found:?}");
     let unknown =
-        key_replicas(resolved.site(0), "nothing of the kind").expect("it is a quorum store");
-    assert_eq!(unknown.summary, "Nobody has written this key.");
+        key_replicas(resolved.site(0), "unwritten-key").expect("the cluster should have storage nodes");
+    assert_eq!(unknown.summary, "This key has not been written.");
 }
 
 #[test]
 fn merkle_diffs_identify_stale_node() {
     let session = session_at("quorum-anti-entropy.lab", 4_001_000);
-    let diffs = merkle_diffs(session.site(0)).expect("it can be compared");
+    let diffs = merkle_diffs(session.site(0)).expect("the store should be small enough to diff");
     assert!(!diffs.is_empty());
     for pair in &diffs {
         assert!(pair.node == "n2" || pair.peer == "n2", "{pair:?}");
@@ -116,7 +116,7 @@ fn violations(scenario: &str) -> Vec<String> {
     let verdicts = session.verdicts();
     assert!(!verdicts.is_empty());
     let violations = verdicts.into_iter().filter(|verdict| {
-        verdict.holds == Some(false) && !verdict.reason.contains("never put to the test")
+        verdict.holds == Some(false) && !verdict.is_untested()
     });
     violations.map(|verdict| format!("{}: {}", verdict.text, verdict.reason)).collect()
 }
@@ -130,7 +130,7 @@ fn delayed_delete_preserves_later_write() {
              link c1 -> n1 n2 latency {late}\n\
              at 500ms c3: put x first\nat 1s c1: delete x\nat 3s c2: put x precious by ALL\n\
              at 10s c3: get x by ALL\n\
-             expect kept\nexpect sees-last\nexpect fresh\nexpect linearizable\n"
+             expect no-lost-writes\nexpect quorum-intersection\nexpect fresh\nexpect linearizable\n"
         )
     };
     for grace in ["", ", tombstones keep 400ms"] {
@@ -164,7 +164,7 @@ fn ack_does_not_add_unread_values_to_context() {
     // A delete reads first, so it supersedes all siblings.
     let scenario = scenario.replace("c2: put cart bread", "c2: delete cart");
     let scenario =
-        scenario.replace("siblings = 2", "siblings = 2\nexpect fresh\nexpect deleted-stays");
+        scenario.replace("siblings = 2", "siblings = 2\nexpect fresh\nexpect no-resurrection");
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
@@ -173,9 +173,9 @@ fn rebuild_includes_expired_tombstones() {
     let scenario = "seed 1\nend 10s\nnetwork latency 1ms\n\
                 quorum 3 nodes, 3 replicas, tombstones keep 400ms\n\
                 at 500ms c1: put x old by ALL\nat 1s crash n3\nat 1500ms c1: delete x\n\
-                at 3s wipe n1\nat 3100ms restart n1\nat 3500ms cut n2 | n1 n3\n\
+                at 3s wipe n1\nat 3100ms restart n1\nat 3500ms partition n2 | n1 n3\n\
                 at 4s restart n3\nat 5500ms heal\nevery 100ms from 4100ms until 5s c2: get x\n\
-                expect sees-last\nexpect deleted-stays\nexpect fresh\n";
+                expect quorum-intersection\nexpect no-resurrection\nexpect fresh\n";
     assert_eq!(violations(scenario), [""; 0]);
 }
 
@@ -184,11 +184,11 @@ fn rebuild_ignores_pages_for_earlier_incarnation() {
     let scenario = "seed 1\nend 10s\nnetwork latency 1ms\n\
                 quorum 3 nodes, 3 replicas, no hints, no anti-entropy, no read-repair\n\
                 at 500ms c1: put y zero by ALL\nat 1s wipe n1\nat 1010ms restart n1\n\
-                at 1012500us delay n2 -> n1 by 3s\nat 1500ms cut n3 | n1 n2 c1\n\
+                at 1012500us delay n2 -> n1 by 3s\nat 1500ms partition n3 | n1 n2 c1\n\
                 at 2s c1: put x precious\nat 3s wipe n1\nat 3400ms heal\n\
-                at 3400ms cut n1 n3 c2 -> n2\nat 3500ms restart n1\n\
+                at 3400ms partition n1 n3 c2 -> n2\nat 3500ms restart n1\n\
                 every 600ms from 4200ms until 6s c2: get x\n\
-                expect sees-last\nexpect kept\nexpect fresh\n";
+                expect quorum-intersection\nexpect no-lost-writes\nexpect fresh\n";
     assert_eq!(violations(scenario), [""; 0]);
 }
 
@@ -198,11 +198,11 @@ fn rebuild_completes_only_when_durable() {
         format!(
             "seed 1\nend 12s\nnetwork latency 1ms\n\
              quorum 3 nodes, 3 replicas, no hints, no anti-entropy, no read-repair\n\
-             at 500ms c1: put a zero by ALL\nat 900ms cut n3 | n1 n2 c1\n\
+             at 500ms c1: put a zero by ALL\nat 900ms partition n3 | n1 n2 c1\n\
              at 1s c1: put x precious\nat 2s wipe n1\nat 2100ms heal\n{commands}\
-             at 3s disk n1 sync 1ms\nat 3s cut n2 | n1 n3\nat 3500ms restart n1\n\
+             at 3s disk n1 sync 1ms\nat 3s partition n2 | n1 n3\nat 3500ms restart n1\n\
              every 250ms from 4s until 7s c1: get x\n\
-             expect sees-last\nexpect kept\nexpect fresh\n"
+             expect quorum-intersection\nexpect no-lost-writes\nexpect fresh\n"
         )
     };
     let puts = "at 2501ms c2: put y one by ONE\nat 2502ms c3: put z one by ONE\n\
@@ -228,7 +228,7 @@ fn rebuild_completes_only_when_durable() {
 fn empty_node_is_not_treated_as_wiped() {
     let scenario = "seed 1\nend 12s\nnetwork latency 1ms\nquorum 3 nodes, 3 replicas\n\
                 at 100ms crash n1 n2\nat 200ms restart n1\nat 1s c1: put x one\n\
-                every 1s from 2s until 10s c2: get x\nexpect failed = 0\nexpect sees-last\n";
+                every 1s from 2s until 10s c2: get x\nexpect failed = 0\nexpect quorum-intersection\n";
     assert_eq!(violations(scenario), [""; 0]);
 }
 
@@ -241,7 +241,7 @@ fn hint_for_any_write_never_expires() {
         scenario += &format!("at 1s c1: put {key} one by ANY\nat 8s c1: get {key} by ALL\n");
     }
     scenario +=
-        "at 900ms crash n1 n2 n3 n4 n5\nat 4s restart n1 n2 n3 n4 n5\nexpect kept\nexpect fresh\n";
+        "at 900ms crash n1 n2 n3 n4 n5\nat 4s restart n1 n2 n3 n4 n5\nexpect no-lost-writes\nexpect fresh\n";
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
@@ -250,13 +250,13 @@ fn any_write_via_non_replica_does_not_resurrect() {
     let mut scenario = String::from(
         "seed 1\nend 12s\nnetwork latency 1ms\nclock n6 drift -50%\n\
          quorum 6 nodes, 3 replicas, lww, tombstones keep 2s, hints keep 1990ms, timeout 100ms\n\
-         at 500ms cut n6 c1 | n1 n2 n3 n4 n5 c2\nat 4600ms heal\n",
+         at 500ms partition n6 c1 | n1 n2 n3 n4 n5 c2\nat 4600ms heal\n",
     );
     for key in ["a", "b", "c", "d", "e", "f", "g", "h"] {
         scenario += &format!("at 600ms c1: put {key} old by ANY\nat 1200ms c2: delete {key}\n");
         scenario += &format!("at 8s c2: get {key}\n");
     }
-    scenario += "expect deleted-stays\nexpect collected > 0\nexpect fresh\n";
+    scenario += "expect no-resurrection\nexpect tombstones-purged > 0\nexpect fresh\n";
     assert_eq!(violations(&scenario), [""; 0]);
 }
 
@@ -266,7 +266,7 @@ fn unconfirmed_tombstones_do_not_block_gc() {
                 quorum 5 nodes, 3 replicas, no hints, tombstones keep 4s\n\
                 load 300 keys \"k{n}\", values 10B\n\
                 traffic d: 500/s, 100% delete, keys uniform of 300, 4 clients\n\
-                at 4s quiet d\nat 5s crash n5\nexpect collected > 300\n";
+                at 4s stop-traffic d\nat 5s crash n5\nexpect tombstones-purged > 300\n";
     assert_eq!(violations(scenario), [""; 0]);
 }
 
@@ -286,7 +286,7 @@ fn repair_command_syncs_stale_node() {
         while !session.compute(10_000) {}
         session.verdicts().iter().all(|verdict| verdict.holds == Some(true))
     };
-    assert!(!holds(""), "nothing brings it the value by itself");
+    assert!(!holds(""), "the replica should stay stale without a repair");
     assert!(holds("at 1s repair n3"));
     // A client read alone does not repair the replica.
     assert!(!holds("at 1s c1: get x"));

@@ -99,11 +99,11 @@ impl super::Replica {
         };
         // A message from an already crashed leader may have been in flight when the command
         // arrived.
-        let margin = self.config.raft.election_timeout.0;
+        let (min_election_timeout, _) = self.config.raft.election_timeout;
         // A leaving node retries, so the next leader recreates its command.
         if done
             || *received_at == Time::NEVER
-            || self.raft().has_leader_contact_since(*received_at + margin)
+            || self.raft().has_leader_contact_since(*received_at + min_election_timeout)
         {
             self.pending_command = None;
         }
@@ -146,9 +146,9 @@ impl super::Replica {
         let mut learners = members.learners.clone();
         // Do not displace another joining node that is still catching up, unless it is
         // unresponsive.
-        let timeout = self.config.raft.election_timeout.0;
+        let (min_election_timeout, _) = self.config.raft.election_timeout;
         let other_is_catching_up = self.raft().progress().iter().any(|(node, progress)| {
-            let is_alive = progress.last_contact.is_some_and(|at| ctx.now.since(at) <= timeout);
+            let is_alive = progress.last_contact.is_some_and(|at| ctx.now.since(at) <= min_election_timeout);
             members.is_pending_voter(*node) && is_alive
         });
         if members.is_pending_voter(joiner) || other_is_catching_up {

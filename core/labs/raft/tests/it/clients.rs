@@ -17,14 +17,14 @@ const MIX: &str = "50% get 20% put 15% cas 15% append, keys uniform of 3";
 fn minority_write_completes_after_heal() {
     let session = run_and_check(
         "seed 1\nnetwork latency 1ms..3ms\nraft 5 nodes, no check-quorum, timeout 4s, deadline 20s\n\
-         at 1s transfer leader to n1\nat 1900ms c1: put x before\nat 2s cut n1 n2 | n3 n4 n5\n\
+         at 1s transfer leader to n1\nat 1900ms c1: put x before\nat 2s partition n1 n2 | n3 n4 n5\n\
          at 2010ms c1: put x minority\nat 5s heal\nat 12s c2: get x\nend 30s\nexpect linearizable\n\
          expect agreement\nexpect failed = 0\nexpect truncated >= 1\n",
     );
     let answered = session
         .events(0, session.event_count())
         .into_iter()
-        .filter(|event| event.node_name == "c1" && event.kind == "answered")
+        .filter(|event| event.node_name == "c1" && event.kind == "completed")
         .map(|event| event.at.0)
         .collect::<Vec<_>>();
     assert_eq!(answered.len(), 2);
@@ -49,9 +49,9 @@ fn retried_append_applies_once_on_lossy_network() {
             "seed {seed}\nnetwork latency 1ms..30ms, loss 15%, duplicate 10%, reorder 20%\n\
              raft 5 nodes, timeout 100ms, deadline 20s\n\
              traffic c: 60/s, 30% get 70% append, keys uniform of 1, 5 clients\n\
-             at 15s quiet c\nend 40s\nexpect linearizable\nexpect agreement\n"
+             at 15s stop-traffic c\nend 40s\nexpect linearizable\nexpect agreement\n"
         ));
-        repeated += metric(&session, "repeated");
+        repeated += metric(&session, "deduplicated");
     }
     assert!(repeated > 0, "no command was ever sent twice");
 }
@@ -60,20 +60,20 @@ fn retried_append_applies_once_on_lossy_network() {
 fn only_majority_makes_progress() {
     let session = run_and_check(
         "seed 3\nnetwork latency 1ms..3ms\nraft 5 nodes, timeout 30s, deadline 60s\n\
-         at 1s transfer leader to n1\nat 2s cut n1 n2 c1 | n3 n4 n5 c2\nat 2s c1: put x here\n\
+         at 1s transfer leader to n1\nat 2s partition n1 n2 c1 | n3 n4 n5 c2\nat 2s c1: put x here\n\
          every 100ms from 3s until 4s c2: put x there\nat 6s heal\nat 20s c2: get x\nend 70s\n\
          expect linearizable\nexpect agreement\n",
     );
     let answers = |client: &str, from: u64, until: u64| {
         let events = session.events(0, session.event_count()).into_iter();
         events
-            .filter(|event| event.node_name == client && event.kind == "answered")
+            .filter(|event| event.node_name == client && event.kind == "completed")
             .filter(|event| (from..until).contains(&event.at.0))
             .count()
     };
-    assert_eq!(answers("c1", 2_000_000, 6_000_000), 0, "a minority answered");
-    assert!(answers("c2", 3_000_000, 6_000_000) >= 1, "a majority did not answer");
-    assert_eq!(answers("c1", 6_000_000, 70_000_000), 1, "what waited was never answered");
+    assert_eq!(answers("c1", 2_000_000, 6_000_000), 0, "the minority should not serve requests");
+    assert!(answers("c2", 3_000_000, 6_000_000) >= 1, "the majority should serve requests");
+    assert_eq!(answers("c1", 6_000_000, 70_000_000), 1, "the blocked write should complete after the partition heals");
 }
 
 #[test]
@@ -81,7 +81,7 @@ fn linearizable_across_client_counts_and_faults() {
     for clients in [1, 5] {
         for fault_mask in 0..8 {
             let mut text = format!("seed {fault_mask}\nraft 5 nodes");
-            for (bit, faults) in [(1, "crash"), (2, "cut one-way"), (4, "lose duplicate reorder")] {
+            for (bit, faults) in [(1, "crash"), (2, "partition one-way"), (4, "lose duplicate reorder")] {
                 if fault_mask & bit != 0 {
                     let every = "every 300ms..1s, lasting 200ms..1500ms, from 1s, until 8s";
                     text = format!("{text}\nnemesis {faults}, {every}");
@@ -99,7 +99,7 @@ fn linearizable_across_client_counts_and_faults() {
     // High contention on seven nodes.
     run_and_check(&format!(
         "seed 9\nnetwork latency 1ms..3ms\nraft 7 nodes, snapshot every 1kB\n\
-         traffic c: 300/s, {MIX}, 15 clients\nnemesis crash cut lose, until 8s\nend 12s\n\
+         traffic c: 300/s, {MIX}, 15 clients\nnemesis crash partition lose, until 8s\nend 12s\n\
          expect linearizable\nexpect agreement\n"
     ));
 }
@@ -126,7 +126,10 @@ fn log_and_snapshot_sizes_are_bounded() {
         .events(0, session.event_count())
         .into_iter()
         .filter(|event| event.kind == "compacted")
-        .filter_map(|event| event.text.split_whitespace().nth(3)?.parse::<u64>().ok())
+        .filter_map(|event| {
+            let (_, bytes) = event.text.strip_suffix(" B snapshot")?.rsplit_once(' ')?;
+            bytes.parse::<u64>().ok()
+        })
         .collect::<Vec<_>>();
     assert!(sizes.len() >= 100 && sizes.iter().all(|bytes| *bytes <= 600), "{sizes:?}");
 }

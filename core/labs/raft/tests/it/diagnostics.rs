@@ -17,18 +17,18 @@ fn first_diagnostic(text: &str) -> String {
 #[test]
 fn invalid_scenarios_are_diagnosed() {
     let cases = [
-        ("raft 0 nodes", "1: A replicated store has 1 to 25 nodes"),
-        ("raft 101 nodes", "1: A replicated store has 1 to 25 nodes"),
-        ("raft 3 nodes, lease 900ms", "1: It should not be set up so: the lease"),
-        ("raft 3 nodes, election 0ms..0ms", "1: It cannot be set up so: the election"),
-        ("raft 3 nodes, heartbeat 1s", "1: It cannot be set up so: the heartbeat"),
-        ("raft 3 nodes, no check-quorum, reads lease", "1: It cannot be set up so: a lease needs"),
-        ("raft 3 nodes\nat 1s members", "2: Something is missing here: the names of nodes"),
-        ("raft 3 nodes\nat 1s members n9", "2: Nothing is called \"n9\""),
-        ("raft 3 nodes\nat 1s leave n1\nat 2s leave n3 n2", "3: Nobody would be left to vote"),
-        ("raft 3 nodes\nc1: get x by magic", "2: There is no way to read \"magic\""),
-        ("raft 3 nodes\nnemesis love", "2: There is no calamity \"love\""),
-        ("raft 3 nodes\nnemesis crash, from 9s, until 2s", "2: It begins at 9s and ends at 2s"),
+        ("raft 0 nodes", "1: a Raft cluster must have 1 to 25 nodes"),
+        ("raft 101 nodes", "1: a Raft cluster must have 1 to 25 nodes"),
+        ("raft 3 nodes, lease 900ms", "1: unsafe configuration: the lease"),
+        ("raft 3 nodes, election 0ms..0ms", "1: invalid Raft configuration: the election"),
+        ("raft 3 nodes, heartbeat 1s", "1: invalid Raft configuration: the heartbeat"),
+        ("raft 3 nodes, no check-quorum, reads lease", "1: invalid Raft configuration: a lease requires"),
+        ("raft 3 nodes\nat 1s members", "2: expected node names"),
+        ("raft 3 nodes\nat 1s members n9", "2: unknown name `n9`"),
+        ("raft 3 nodes\nat 1s leave n1\nat 2s leave n3 n2", "3: cannot remove the last voter"),
+        ("raft 3 nodes\nc1: get x by magic", "2: unknown read mode `magic`"),
+        ("raft 3 nodes\nnemesis love", "2: unknown fault `love`"),
+        ("raft 3 nodes\nnemesis crash, from 9s, until 2s", "2: `until` (2s) must be later than `from` (9s)"),
     ];
     for (text, expected) in cases {
         let found = first_diagnostic(text);

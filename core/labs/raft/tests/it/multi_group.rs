@@ -379,7 +379,7 @@ impl<A: TestApp> FaultRun<A> {
         for group in &groups {
             let leaders = self.leaders(*group);
             if leaders.len() != 1 {
-                failures.push(format!("{group:?} is led by {leaders:?}"));
+                failures.push(format!("{group:?} should have exactly one leader, found {leaders:?}"));
             }
             self.propose(*group);
         }
@@ -390,11 +390,11 @@ impl<A: TestApp> FaultRun<A> {
             let digest = |member: &GroupReplica<A>| A::state_digest(member.state());
             if members.len() != 3 || members.iter().any(|it| digest(it) != digest(members[0])) {
                 let states: Vec<_> = members.iter().map(|it| it.state()).collect();
-                failures.push(format!("{group:?} does not agree: {states:?}"));
+                failures.push(format!("{group:?} has missing or divergent replicas: {states:?}"));
             }
             let count = members.first().map_or(0, |it| A::count(it.state()));
             if count == 0 {
-                failures.push(format!("{group:?} did not go on"));
+                failures.push(format!("{group:?} applied no commands"));
             }
             if !members.iter().all(|it| it.is_quiesced()) {
                 let describe = |it: &&GroupReplica<A>| {
@@ -407,7 +407,7 @@ impl<A: TestApp> FaultRun<A> {
                         .map(|(id, it)| (*id, it.matched, it.round))
                         .collect();
                     format!(
-                        "{:?} {:?} {last} commit {:?} quiet {} {members:?} {matched:?}",
+                        "{:?} {:?} {last} commit {:?} quiesced {} {members:?} {matched:?}",
                         node.role(),
                         node.term(),
                         node.commit(),
@@ -415,7 +415,7 @@ impl<A: TestApp> FaultRun<A> {
                     )
                 };
                 let details: Vec<_> = members.iter().map(describe).collect();
-                failures.push(format!("{group:?} is not quiet: {details:#?}"));
+                failures.push(format!("{group:?} did not quiesce: {details:#?}"));
             }
         }
         for (group, checkers) in self.checkers.iter().enumerate() {
@@ -461,23 +461,23 @@ fn groups_stay_safe_under_faults_and_quiesce() {
     println!("{total:?}");
     assert!(
         failed_runs.is_empty(),
-        "{} bad days:\n{}",
+        "{} failing seeds:\n{}",
         failed_runs.len(),
         failed_runs[..failed_runs.len().min(8)].join("\n")
     );
     let counts = [
-        ("groups fell quiet", total.quiesced),
-        ("a request woke one", total.woken_by_request),
-        ("a message woke one", total.woken_by_message),
-        ("a lost peer woke one", total.woken_by_lost_peer),
-        ("a sum woke one", total.woken_by_active_leader),
-        ("a merged write was torn", total.torn),
+        ("a group quiesced", total.quiesced),
+        ("a request woke a group", total.woken_by_request),
+        ("a message woke a group", total.woken_by_message),
+        ("a lost peer woke a group", total.woken_by_lost_peer),
+        ("an active leader woke a quiesced follower", total.woken_by_active_leader),
+        ("a batched disk write was torn", total.torn),
         ("a replica was destroyed", total.destroyed),
         ("a disk was lost", total.disks_lost),
-        ("members changed", total.memberships),
+        ("a membership changed", total.memberships),
         ("a log was compacted", total.compactions),
     ];
     for (label, count) in counts {
-        assert!(scale::is_replay() || count > 0, "never: {label}");
+        assert!(scale::is_replay() || count > 0, "not covered by any seed: {label}");
     }
 }

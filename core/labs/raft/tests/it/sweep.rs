@@ -28,7 +28,7 @@ const CLUSTERS: [&str; 4] = [
 ];
 
 /// Mostly random mixes; every fifth seed combines membership changes with leader changes.
-const FAULT_MIXES: [&str; 5] = ["members join cut transfer crash", "mix", "mix", "mix", "mix"];
+const FAULT_MIXES: [&str; 5] = ["members join partition transfer crash", "mix", "mix", "mix", "mix"];
 
 fn scenario(seed: u64) -> String {
     let cluster = CLUSTERS[(seed % CLUSTERS.len() as u64) as usize];
@@ -49,7 +49,7 @@ fn invariants_hold_under_random_faults() {
         assert_eq!(session.diagnostics(), []);
         let failed = session.verdicts().into_iter().filter(|it| it.holds != Some(true));
         let failed = failed.map(|it| format!("{}: {}", it.text, it.reason));
-        let names = ["elections", "truncated", "installed", "repeated", "operations"];
+        let names = ["elections", "truncated", "installed", "deduplicated", "operations"];
         (counters(&session, names), failed.chain(find_unrequested_change(&session)).collect())
     });
     if !scale::is_replay() {

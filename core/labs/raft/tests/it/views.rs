@@ -18,10 +18,10 @@ seed 7
 end 4s
 raft 5 nodes
 at 1s c1: put x 1
-at 2s say \"the leader falls\"
+at 2s caption \"two nodes crash\"
 at 2s crash n1 n2
 at 3s restart n1 n2
-when leader say \"somebody leads\"
+when leader caption \"a leader is elected\"
 ";
 
 #[test]
@@ -29,19 +29,19 @@ fn entry_history_covers_proposal_to_apply() {
     let mut session = run_to_end(CRASH);
     session.seek(Time(1_900_000));
     let all = replicas(&session);
-    let leader = all.iter().find(|replica| replica.is_leader()).expect("somebody leads");
-    let entry = leader.entries.iter().find(|entry| entry.text == "put x 1").expect("the entry");
+    let leader = all.iter().find(|replica| replica.is_leader()).expect("a leader should be elected");
+    let entry = leader.entries.iter().find(|entry| entry.text == "put x 1").expect("the write should be in the log");
     let steps =
         session.explain(|history| entry_history::explain(history, 0, entry.index, entry.term));
     let position = |prefix: &str| steps.iter().position(|step| step.text.starts_with(prefix));
-    let proposed = position("proposes it").expect("it was proposed");
-    let committed = position("commits it").expect("it was committed");
+    let proposed = position("proposes the entry").expect("missing proposal step");
+    let committed = position("commits the entry").expect("missing commit step");
     assert_eq!(proposed, 0);
     assert_eq!(steps[proposed].node, leader.id);
-    let acks = steps[..committed].iter().filter(|step| step.text.starts_with("hears that"));
+    let acks = steps[..committed].iter().filter(|step| step.text.starts_with("receives an acknowledgement"));
     // Two acknowledgements plus the leader are exactly a majority of five.
     assert_eq!(acks.count(), 2);
-    let applied = steps.iter().filter(|step| step.text == "applies it").count();
+    let applied = steps.iter().filter(|step| step.text == "applies the entry").count();
     assert_eq!(applied, 5);
     assert!(
         session
@@ -52,20 +52,20 @@ fn entry_history_covers_proposal_to_apply() {
 
 #[test]
 fn stale_read_explanation_names_missed_write() {
-    let text = "seed 3\nend 3s\nraft 3 nodes\nat 500ms c1: put x 1\nat 1s cut n1 | n2 n3\n\
+    let text = "seed 3\nend 3s\nraft 3 nodes\nat 500ms c1: put x 1\nat 1s partition n1 | n2 n3\n\
                 at 1100ms c1: put x 2\nevery 20ms from 2s until 2300ms c2: get x by local\n\
                 every 20ms from 2s until 2300ms c3: get x by local\n\
                 every 20ms from 2s until 2300ms c4: get x by local\n";
     let session = run_to_end(text);
     let answers = session.events(0, session.event_count());
-    let answers = answers.iter().filter(|event| event.kind == "answered");
+    let answers = answers.iter().filter(|event| event.kind == "completed");
     let (mut stale, mut fresh) = (0, 0);
     for answer in answers {
         let steps = session.explain_event(answer.seq);
         match answer.text.as_str() {
             "x = 1" if answer.at > Time(2_000_000) => {
                 stale += 1;
-                assert!(steps.iter().any(|step| step.text.contains("x = 2 is written")));
+                assert!(steps.iter().any(|step| step.text.contains("acknowledgement of x = 2")));
                 assert!(steps.last().is_some_and(|step| step.at >= answer.at));
             }
             _ => {
@@ -100,16 +100,16 @@ fn terms_are_ordered_and_end_with_leader() {
 #[test]
 fn timeline_marks_leadership_changes() {
     let session = run_to_end(
-        "seed 4\nend 3s\nraft 3 nodes\nat 1s transfer leader to n3\nat 2s cut n3 | n1 n2\n",
+        "seed 4\nend 3s\nraft 3 nodes\nat 1s transfer leader to n3\nat 2s partition n3 | n1 n2\n",
     );
     let lanes = session.lanes();
     let notes: Vec<&str> = lanes.notes.iter().map(|mark| mark.text.as_str()).collect();
     assert!(notes.iter().all(|text| text.starts_with('n')), "{notes:?}");
-    assert!(notes.iter().any(|text| text.contains(" leads term 1")), "{notes:?}");
-    assert!(notes.iter().any(|text| text.ends_with("hands leadership to n3")), "{notes:?}");
-    assert!(notes.iter().any(|text| text.starts_with("n3 leads no more: follows")), "{notes:?}");
+    assert!(notes.iter().any(|text| text.contains(" becomes leader in term 1")), "{notes:?}");
+    assert!(notes.iter().any(|text| text.ends_with("transfers leadership to n3")), "{notes:?}");
+    assert!(notes.iter().any(|text| text.starts_with("n3 steps down: becomes follower")), "{notes:?}");
     // Starting as a follower gets no marker.
-    assert!(!notes.iter().any(|text| text.contains("follows in term 0")), "{notes:?}");
+    assert!(!notes.iter().any(|text| text.contains("becomes follower in term 0")), "{notes:?}");
 }
 
 #[test]
@@ -118,7 +118,7 @@ fn client_history_stops_at_cursor() {
         run_to_end("seed 4\nend 3s\nraft 3 nodes\nat 1s c1: put x 1\nat 2s c1: get x\n");
     session.seek(Time(1_500_000));
     let client = clients(&session)[0].id;
-    assert_eq!(session.client_log(client, 9).len(), 2, "a question and its answer");
+    assert_eq!(session.client_log(client, 9).len(), 2, "expected one request and its reply");
     session.seek(Time(3_000_000));
     let all = session.client_log(client, 9).into_iter().map(|event| event.text);
     let all: Vec<String> = all.collect();
@@ -183,14 +183,14 @@ fn series_match_final_metrics() {
 
 #[test]
 fn completed_transfer_is_not_replayed() {
-    let text = "end 4s\nraft 3 nodes\nat 500ms transfer leader to n1\nat 2s cut n1 | n2 n3\n";
+    let text = "end 4s\nraft 3 nodes\nat 500ms transfer leader to n1\nat 2s partition n1 | n2 n3\n";
     let (mut leaders, mut transfers) = (0, 0);
     for seed in ["1", "2", "3", "4", "5", "6", "7", "8"] {
         let session = run_to_end(&["seed ", seed, "\n", text].concat());
         let events = session.events(0, session.event_count());
         for event in events.iter().filter(|event| event.at > Time(2_000_000)) {
-            leaders += u32::from(event.text.starts_with("leads"));
-            transfers += u32::from(event.text.starts_with("hands leadership"));
+            leaders += u32::from(event.text.starts_with("becomes leader"));
+            transfers += u32::from(event.text.starts_with("transfers leadership"));
         }
     }
     assert_eq!((leaders, transfers), (8, 0));

@@ -50,7 +50,7 @@ impl CrashSchedule {
         let mut rng = Rng::derive(seed, 2);
         let strategy = STRATEGIES[(seed % STRATEGIES.len() as u64) as usize];
         let mut scenario = format!(
-            "title A bad day\nseed {seed}\nend 16s\n\
+            "title Random crashes\nseed {seed}\nend 16s\n\
              {strategy} {nodes} nodes, {copies} replicas\n\
              load 300 keys \"k{{n}}\"\n\
              traffic c: 60/s, 70% get 30% put\n"
@@ -78,7 +78,7 @@ fn run(scenario: &str) -> Session {
     let mut session = Session::open(LABS, scenario);
     // Schedules may set weights that a strategy ignores; no other diagnostic is allowed.
     let is_weight_warning =
-        |it: &Diagnostic| it.is_warning && it.message.contains("whatever it weighs");
+        |it: &Diagnostic| it.is_warning && it.message.contains("ignores weights");
     let diagnostics = session.diagnostics();
     assert!(diagnostics.iter().all(is_weight_warning), "{diagnostics:?}\n{scenario}");
     session.run_to_end();
@@ -100,7 +100,7 @@ fn no_key_is_lost_while_fewer_nodes_are_down_than_it_has_copies() {
 /// Negative control: shows that the `lost` metric can detect a loss.
 #[test]
 fn wipe_loses_keys_with_one_replica() {
-    let scenario = "title Alone\nend 5s\nring 3 nodes, 32 vnodes, 1 replicas\n\
+    let scenario = "title Single replica\nend 5s\nring 3 nodes, 32 vnodes, 1 replicas\n\
                 load 300 keys \"k{n}\"\nat 1s wipe n2\n";
     assert!(metric(&run(scenario), "lost") > 0);
 }
@@ -130,7 +130,7 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
         .collect();
     // All faults have healed, so every key must be available.
     if metric(&session, "unavailable-now") > 0 && schedule.guarantee != Guarantee::Unconstrained {
-        violations.push(String::from("keys are unavailable in the calm"));
+        violations.push(String::from("keys are still unavailable after all faults healed"));
     }
     RunResult {
         violations,
@@ -141,7 +141,7 @@ fn run_schedule(schedule: &RingFaultSchedule) -> RunResult {
 
 #[test]
 fn guarantees_hold_under_random_faults() {
-    // Runs are cheap, and a lying disk is too rare for a sample to include one.
+    // Always run all seeds: runs are cheap, and a smaller sample would miss the rare fake fsync.
     let all = scale::par_map(&scale::seeds(160, 1..=160), |seed| {
         let schedule = RingFaultSchedule::from_seed(*seed);
         let result = run_schedule(&schedule);
@@ -151,19 +151,19 @@ fn guarantees_hold_under_random_faults() {
     let mut uncovered = Vec::new();
     for kind in FAULT_KINDS {
         let count = all.iter().filter(|(schedule, _)| schedule.kinds.contains(&kind)).count();
-        println!("{count:>6} of {runs} days have {kind}");
+        println!("{count:>6} of {runs} schedules include {kind}");
         uncovered.extend((count == 0).then_some(kind));
     }
     for guarantee in [Guarantee::NoDiskLoss, Guarantee::BoundedDiskLoss, Guarantee::Unconstrained] {
         let matching = all.iter().filter(|(schedule, _)| schedule.guarantee == guarantee).count();
-        println!("{matching:>6} of {runs} days promise {guarantee:?}");
+        println!("{matching:>6} of {runs} schedules have guarantee {guarantee:?}");
     }
     let overlapping_crashes: u32 =
         all.iter().map(|(schedule, _)| schedule.overlapping_crashes).sum();
-    println!("{overlapping_crashes:>6} whole copies fell while others were lost");
+    println!("{overlapping_crashes:>6} intact replicas crashed during a disk loss");
     let moved = all.iter().filter(|(_, result)| result.moved > 0).count();
     let operations: i64 = all.iter().map(|(_, result)| result.operations).sum();
-    println!("{moved:>6} of {runs} days move keys; {operations} operations in all");
+    println!("{moved:>6} of {runs} schedules move keys; {operations} operations in total");
     let failures: Vec<_> = all.iter().filter(|(_, result)| !result.violations.is_empty()).collect();
     for (schedule, result) in &failures {
         println!(
@@ -176,13 +176,13 @@ fn guarantees_hold_under_random_faults() {
     let first = failures.first().map_or(String::new(), |(schedule, _)| schedule.scenario());
     assert!(
         failures.is_empty(),
-        "{} of {runs} days break a promise, the first one:\n{first}",
+        "{} of {runs} schedules violate their guarantee; the first is:\n{first}",
         failures.len()
     );
     if scale::is_replay() {
         return;
     }
-    assert!(uncovered.is_empty(), "no day has {uncovered:?}");
+    assert!(uncovered.is_empty(), "no schedule includes {uncovered:?}");
     assert!(overlapping_crashes as usize > runs / 10, "{overlapping_crashes} of {runs}");
     assert!(moved > runs / 3 && operations > 300 * runs as i64);
 }
@@ -207,7 +207,7 @@ fn nemesis_wipes_stay_within_fault_tolerance() {
         }
     }
     assert_eq!(failing_seeds, [0_u64; 0], "seeds that lost a key");
-    assert!(scale::is_replay() || lost > seeds.len() / 2, "only {lost} disks were emptied");
+    assert!(scale::is_replay() || lost > seeds.len() / 2, "only {lost} disks were wiped");
 }
 
 /// Regression: the last serving owner lost its disk while the others were catching up, causing a

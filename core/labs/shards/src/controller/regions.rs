@@ -8,6 +8,7 @@ use alloc::rc::Rc;
 use shardlab_raft::host::GroupId;
 use shardlab_storage::Key;
 
+/// The change, the new shard owners and the new region table.
 type ConfigDelta = (ConfigChange, Rc<[Option<GroupId>]>, Option<Rc<RegionTable>>);
 
 impl Configuration {
@@ -124,26 +125,26 @@ mod tests {
     #[test]
     fn split_and_merge_preserve_ownership() {
         let mut controller = Controller::default();
-        controller.bootstrap(&Rc::new(initial_config())).expect("it is the first");
+        controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
         let split = controller
             .execute(1, &ControllerCommand::Split("m".into(), SplitCause::Manual))
-            .expect("it is cut");
+            .expect("split should succeed");
         assert_eq!((split.owner(ShardId(1)), split.shards().count()), (Some(GroupId(1)), 2));
         assert_eq!(
             controller.execute(2, &ControllerCommand::Split("m".into(), SplitCause::Manual)),
             Err(ControllerError::InvalidBoundary)
         );
-        controller.execute(3, &ControllerCommand::Move(ShardId(1), GroupId(2))).expect("it moves");
+        controller.execute(3, &ControllerCommand::Move(ShardId(1), GroupId(2))).expect("move should succeed");
         assert_eq!(
             controller.execute(4, &ControllerCommand::Merge("m".into())),
             Err(ControllerError::NotColocated)
         );
         controller
             .execute(5, &ControllerCommand::Colocate(ShardId(1), GroupId(1)))
-            .expect("it comes back");
+            .expect("colocation should succeed");
         let merged = controller
             .execute(6, &ControllerCommand::Merge("m".into()))
-            .expect("one group has both");
+            .expect("colocated regions should merge");
         assert_eq!(
             (merged.owner(ShardId(1)), merged.shards_in_key_order()),
             (None, Vec::from([ShardId(0)]))
@@ -168,33 +169,33 @@ mod tests {
     #[test]
     fn delayed_split_does_not_undo_later_merge() {
         let mut controller = Controller::default();
-        controller.bootstrap(&Rc::new(initial_config())).expect("it is the first");
+        controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
         let split = ControllerCommand::Split("m".into(), SplitCause::Manual);
         assert_eq!(
             controller.execute(20, &ControllerCommand::Merge("m".into())),
             Err(ControllerError::InvalidBoundary)
         );
         assert_eq!(controller.execute(10, &split), Err(ControllerError::Superseded));
-        controller.execute(30, &split).expect("it is cut");
+        controller.execute(30, &split).expect("split should succeed");
         let move_to = |to| ControllerCommand::MoveKey("x".into(), GroupId(to));
-        controller.execute(50, &move_to(2)).expect("it moves");
+        controller.execute(50, &move_to(2)).expect("move should succeed");
         assert_eq!(controller.execute(40, &move_to(1)), Err(ControllerError::Superseded));
         // Automatic commands do not supersede operator commands.
         let automatic = ControllerCommand::IfEpoch(
             3,
             Rc::new(ControllerCommand::Split("t".into(), SplitCause::Size(9))),
         );
-        controller.execute(u64::MAX, &automatic).expect("it is cut");
-        controller.execute(60, &ControllerCommand::Merge("t".into())).expect("it is joined");
+        controller.execute(u64::MAX, &automatic).expect("split should succeed");
+        controller.execute(60, &ControllerCommand::Merge("t".into())).expect("merge should succeed");
     }
 
     #[test]
     fn key_is_resolved_at_apply_time() {
         let mut controller = Controller::default();
-        controller.bootstrap(&Rc::new(initial_config())).expect("it is the first");
+        controller.bootstrap(&Rc::new(initial_config())).expect("bootstrap should succeed");
         controller
             .execute(1, &ControllerCommand::Split("m".into(), SplitCause::Manual))
-            .expect("it is cut");
+            .expect("split should succeed");
         let pause =
             ControllerCommand::ForKey("x".into(), Rc::new(ControllerCommand::Pause(ShardId(0))));
         let paused = controller.execute(2, &pause).map(|it| it.reason);

@@ -25,7 +25,7 @@ fn bootstrapped(groups: u32, shards: usize) -> Controller {
         regions,
         topology: Topology::default(),
     };
-    controller.bootstrap(&Rc::new(first)).expect("it is the first");
+    controller.bootstrap(&Rc::new(first)).expect("bootstrap should succeed");
     controller
 }
 
@@ -44,20 +44,20 @@ fn join(which: GroupSelector) -> ControllerCommand {
 fn epochs_are_consecutive_and_commands_idempotent() {
     let mut controller = bootstrapped(2, 10);
     let joins = join(GroupSelector::Group(GroupId(3)));
-    let next = controller.execute(7, &joins).expect("it joins");
+    let next = controller.execute(7, &joins).expect("join should succeed");
     assert_eq!((next.epoch, next.reason), (2, ConfigChange::Join(GroupId(3))));
     assert_eq!(controller.after(1)[0].moves(&next).len(), 0);
     assert_eq!(controller.execute(7, &joins), Err(ControllerError::Duplicate));
     assert_eq!(controller.execute(8, &joins), Err(ControllerError::AlreadyMember));
     let ready =
-        controller.execute(10, &ControllerCommand::Ready(GroupId(3))).expect("it takes its share");
+        controller.execute(10, &ControllerCommand::Ready(GroupId(3))).expect("group should become ready");
     assert_eq!((ready.epoch, next.moves(&ready).len()), (3, 3));
     let again = controller.execute(11, &ControllerCommand::Ready(GroupId(3)));
     assert_eq!(again, Err(ControllerError::AlreadyMember));
     let shard = ready.shards().find(|it| ready.owner(*it) == Some(GroupId(1)));
-    let shard = shard.expect("g1 has some");
+    let shard = shard.expect("g1 should own a shard");
     let moved =
-        controller.execute(9, &ControllerCommand::Move(shard, GroupId(3))).expect("it moves");
+        controller.execute(9, &ControllerCommand::Move(shard, GroupId(3))).expect("move should succeed");
     assert_eq!((moved.epoch, moved.owner(shard)), (4, Some(GroupId(3))));
     assert_eq!(controller.after(0).len(), 4);
 }
@@ -71,15 +71,15 @@ fn concurrent_joins_move_no_shard_twice() {
         let mut waiting: Vec<GroupId> =
             (1..=rng.between(2, 8) as u32).map(|it| GroupId(old + it)).collect();
         for id in &waiting {
-            controller.execute(id.0.into(), &join(GroupSelector::Group(*id))).expect("it joins");
+            controller.execute(id.0.into(), &join(GroupSelector::Group(*id))).expect("join should succeed");
         }
-        let first = controller.last().cloned().expect("it is founded");
+        let first = controller.last().cloned().expect("controller should be bootstrapped");
         let (mut last, mut moves) = (first.clone(), 0);
         while !waiting.is_empty() {
             let id = waiting.remove(rng.below(waiting.len() as u64) as usize);
             let next = controller
                 .execute(100 + u64::from(id.0), &ControllerCommand::Ready(id))
-                .expect("it is ready");
+                .expect("group should become ready");
             assert!(next.owners.iter().all(|it| it.is_some_and(|it| !waiting.contains(&it))));
             moves += last.moves(&next).len();
             last = next;
@@ -94,43 +94,43 @@ fn concurrent_joins_move_no_shard_twice() {
 fn removing_unready_group_rebalances() {
     let mut controller = bootstrapped(1, 12);
     for id in [2, 3] {
-        controller.execute(id.into(), &join(GroupSelector::Group(GroupId(id)))).expect("it joins");
+        controller.execute(id.into(), &join(GroupSelector::Group(GroupId(id)))).expect("join should succeed");
     }
     let share = |it: &Configuration| it.owners.iter().filter(|it| **it == Some(GroupId(2))).count();
     assert_eq!(
-        share(&controller.execute(4, &ControllerCommand::Ready(GroupId(2))).expect("it is ready")),
+        share(&controller.execute(4, &ControllerCommand::Ready(GroupId(2))).expect("group should become ready")),
         4
     );
     let leave = ControllerCommand::Leave(GroupSelector::Group(GroupId(3)));
-    assert_eq!(share(&controller.execute(5, &leave).expect("it leaves")), 6);
+    assert_eq!(share(&controller.execute(5, &leave).expect("leave should succeed")), 6);
 }
 
 #[test]
 fn new_group_uses_least_loaded_nodes() {
     let mut controller = bootstrapped(2, 10);
-    let next = controller.execute(1, &join(GroupSelector::Home(NodeId(2)))).expect("it joins");
-    let group = next.group(GroupId(3)).expect("it is there");
+    let next = controller.execute(1, &join(GroupSelector::Home(NodeId(2)))).expect("join should succeed");
+    let group = next.group(GroupId(3)).expect("g3 should be a member");
     assert_eq!(&*group.machines, &[NodeId(2), NodeId(0), NodeId(4)]);
     // A returning group keeps its ID and placement.
     controller
         .execute(2, &ControllerCommand::Leave(GroupSelector::Home(NodeId(2))))
-        .expect("it leaves");
-    let back = controller.execute(3, &join(GroupSelector::Home(NodeId(2)))).expect("it comes back");
+        .expect("leave should succeed");
+    let back = controller.execute(3, &join(GroupSelector::Home(NodeId(2)))).expect("rejoin should succeed");
     assert_eq!(back.group(GroupId(3)), Some(group));
 }
 
 #[test]
 fn delayed_command_is_superseded() {
     let mut controller = bootstrapped(3, 6);
-    let last = controller.last().cloned().expect("it is founded");
+    let last = controller.last().cloned().expect("controller should be bootstrapped");
     let shard = last.shards().find(|it| last.owner(*it) == Some(GroupId(1)));
-    let shard = shard.expect("g1 has some");
-    controller.execute(20, &ControllerCommand::Move(shard, GroupId(3))).expect("it moves");
+    let shard = shard.expect("g1 should own a shard");
+    controller.execute(20, &ControllerCommand::Move(shard, GroupId(3))).expect("move should succeed");
     let late = controller.execute(10, &ControllerCommand::Move(shard, GroupId(2)));
     assert_eq!(late, Err(ControllerError::Superseded));
     controller
         .execute(30, &ControllerCommand::Leave(GroupSelector::Group(GroupId(2))))
-        .expect("it leaves");
+        .expect("leave should succeed");
     assert_eq!(
         controller.execute(25, &join(GroupSelector::Group(GroupId(2)))),
         Err(ControllerError::Superseded)
@@ -141,16 +141,16 @@ fn delayed_command_is_superseded() {
 #[test]
 fn a_move_is_cancelled_once() {
     let mut controller = bootstrapped(2, 4);
-    let last = controller.last().cloned().expect("it is founded");
-    let (shard, from) = (ShardId(0), last.owner(ShardId(0)).expect("it has an owner"));
+    let last = controller.last().cloned().expect("controller should be bootstrapped");
+    let (shard, from) = (ShardId(0), last.owner(ShardId(0)).expect("shard should have an owner"));
     assert_eq!(
         controller.execute(1, &ControllerCommand::Cancel(shard)),
         Err(ControllerError::NoMigration)
     );
     let to = GroupId(3 - from.0);
-    controller.execute(2, &ControllerCommand::Move(shard, to)).expect("it moves");
-    controller.execute(3, &ControllerCommand::Pause(shard)).expect("it stands still");
-    let back = controller.execute(4, &ControllerCommand::Cancel(shard)).expect("it stays");
+    controller.execute(2, &ControllerCommand::Move(shard, to)).expect("move should succeed");
+    controller.execute(3, &ControllerCommand::Pause(shard)).expect("pause should succeed");
+    let back = controller.execute(4, &ControllerCommand::Cancel(shard)).expect("cancel should succeed");
     assert_eq!((back.owner(shard), back.reason), (Some(from), ConfigChange::Cancel(shard, from)));
     assert_eq!(
         controller.execute(5, &ControllerCommand::Cancel(shard)),

@@ -29,6 +29,7 @@ impl HandoffState {
 /// Deduplication entries, locks and transaction records for a set of clients.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct ClientStates {
+    /// Sequence number and outcome of each client's latest request.
     dedup_table: BTreeMap<ClientId, (u32, Outcome)>,
     locks: Option<Rc<LockTable>>,
 }

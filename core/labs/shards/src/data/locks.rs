@@ -29,11 +29,12 @@ use shardlab_base::hash::StableHasher;
 use shardlab_base::hash::tagged;
 use shardlab_storage::{Key, Value, Version};
 
+/// A client and the sequence number of its request.
 pub type TxnId = (ClientId, u32);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum TxnStep {
-    /// Carries the primary key and the client's unresolved transactions.
+    /// Locks a key. `unresolved` lists the sequence numbers of the client's unresolved transactions.
     Prewrite(Key, Rc<[u32]>),
     Commit(MvccTimestamp),
     /// Sent by a leader about the primary, or by the client about the secondary.
@@ -118,6 +119,7 @@ impl LockTable {
         self.sizes().map(|(_, bytes)| bytes).sum()
     }
 
+    /// Approximate encoded size of each lock and of each client's records.
     pub(super) fn sizes(&self) -> impl Iterator<Item = (ClientId, u64)> {
         let keys = |it: &TxnLock| (it.key.text().len() + it.primary.text().len()) as u64;
         let held = self.held.iter().map(move |it| (it.txn_id.0, 20 + keys(it) + it.value.bytes()));

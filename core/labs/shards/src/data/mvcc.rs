@@ -333,7 +333,7 @@ mod tests {
         left.absorb(&right);
         let (mut copy, mut cursor) = (ShardData::default(), CopyCursor::default());
         while !cursor.covers(&left) {
-            let (mut items, upto) = left.next_batch(&cursor, 1).expect("it is behind");
+            let (mut items, upto) = left.next_batch(&cursor, 1).expect("cursor should not be ahead of the data");
             items.reverse();
             copy.ingest(&items, &[], true);
             cursor = upto;

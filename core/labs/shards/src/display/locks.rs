@@ -11,10 +11,10 @@ pub(super) fn request(request: &ClientRequest) -> String {
     match request.step.as_deref() {
         None => super::op(&request.operation),
         Some(TxnStep::Prewrite(primary, _)) => {
-            format!("lock for {}, the primary is {}", super::op(&request.operation), primary.text())
+            format!("prewrite {} (primary {})", super::op(&request.operation), primary.text())
         }
         Some(TxnStep::Commit(_)) => format!("commit {key}"),
-        Some(TxnStep::CheckStatus) => format!("what became of the lock on {key}?"),
+        Some(TxnStep::CheckStatus) => format!("check the transaction status of {key}"),
         Some(TxnStep::RollForward(_)) => format!("roll {key} forward"),
         Some(TxnStep::RollBack) => format!("roll {key} back"),
     }
@@ -24,12 +24,12 @@ pub(super) fn status(it: &TxnStepResult) -> String {
     let status = match it.status {
         TxnStatus::Locked(_) => "is locked",
         TxnStatus::Committed(..) if it.is_resolution() => {
-            "is rolled forward, as its primary is committed"
+            "is rolled forward because its primary committed"
         }
         TxnStatus::Committed(..) => "is committed",
         TxnStatus::RolledBack if it.is_resolution() => "is rolled back",
-        TxnStatus::RolledBack => "has no lock, and is not written",
-        TxnStatus::Forgotten => "has no lock, and its client has gone on",
+        TxnStatus::RolledBack => "is not locked; the transaction was rolled back",
+        TxnStatus::Forgotten => "is not locked; the transaction record was dropped",
     };
     format!("{} {status}", it.request.operation.key.text())
 }
@@ -44,7 +44,7 @@ pub(super) fn trigger(it: &TxnStepResult) -> Option<&'static str> {
     }
 }
 
-/// Only resolutions and rollbacks are highlighted.
+/// The lane, event kind and text of an applied step. Resolutions and rollbacks are highlighted.
 pub(super) fn applied(group: &str, it: &TxnStepResult) -> (TimelineLane, &'static str, String) {
     let lane = if it.is_resolution() || it.status == TxnStatus::RolledBack {
         TimelineLane::Protocol

@@ -147,7 +147,7 @@ pub fn operations(
         let text = match outcome {
             Some(outcome) => format!("{asked}: {} after {elapsed}", format_outcome(outcome)),
             None if matches!(client_event, ClientEvent::Rejected { .. }) => asked,
-            None => format!("{asked}: open for {elapsed}"),
+            None => format!("{asked}: pending for {elapsed}"),
         };
         ExplanationStep { seq: *seq, text }
     });

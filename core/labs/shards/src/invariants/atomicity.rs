@@ -12,7 +12,7 @@ use alloc::vec::Vec;
 use shardlab_runtime::client::Outcome;
 use shardlab_storage::Key;
 
-/// Commit timestamp and trace event.
+/// Commit timestamp and sequence number of the trace event.
 type PrimaryCommit = (MvccTimestamp, u32);
 
 #[derive(Clone, Debug, Default)]
@@ -29,7 +29,7 @@ impl AtomicityChecker {
             ApplyResult::Read(read) => {
                 self.check_missed_write(
                     &|key, at| at <= read.at && read.covers(key),
-                    "a snapshot lacks",
+                    "a snapshot read missed",
                     seq,
                 );
             }
@@ -37,7 +37,7 @@ impl AtomicityChecker {
                 is_duplicate: false,
                 outcome: Outcome::Found(item) | Outcome::Written(item),
                 ..
-            } => self.check_missed_write(&|key, _| *key == item.key, "a call has missed", seq),
+            } => self.check_missed_write(&|key, _| *key == item.key, "a request missed", seq),
             _ => {}
         }
     }
@@ -82,7 +82,7 @@ impl AtomicityChecker {
                 if self.secondaries[index].0.key == *key =>
             {
                 if self.secondaries[index].1.is_some() {
-                    self.check_missed_write(&|due, _| due == key, "its group has lost", seq);
+                    self.check_missed_write(&|due, _| due == key, "the owning group lost", seq);
                 }
                 self.secondaries.remove(index);
                 true
@@ -90,7 +90,7 @@ impl AtomicityChecker {
             _ => true,
         };
         if !is_atomic {
-            let message = format!("{} was committed without the other key of its pair", key.text());
+            let message = format!("{} was committed without the other key of its transaction", key.text());
             self.violation.get_or_insert((message.into(), [seq, seq]));
         }
     }

@@ -72,7 +72,7 @@ impl SnapshotChecker {
                 (writes.key.text(), read.at.to_duration(), writes.at(read.at));
             (expected != found).then(|| {
                 format!(
-                    "a read of {key} as of {at} found {}, where it held {}",
+                    "a read of {key} as of {at} returned {}, expected {}",
                     format_value(found),
                     format_value(expected)
                 )

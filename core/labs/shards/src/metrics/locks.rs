@@ -8,7 +8,7 @@ use alloc::vec::Vec;
 use shardlab_base::number::Number;
 
 const METRIC_NAMES: [&str; 6] =
-    ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
+    ["committed-pairs", "lock-conflicts", "locks-rolled-forward", "locks-rolled-back", "locks-split", "locks-moved"];
 
 #[derive(Clone, Debug, Default)]
 pub struct LockMetrics {

@@ -122,7 +122,7 @@ mod tests {
     fn returned_half() -> ShardMetrics {
         let (one, other) = (Some(GroupId(1)), Some(GroupId(2)));
         let whole = RegionTable::evenly_split(Vec::new(), 1);
-        let split = whole.split("m", ShardId(1)).expect("no region begins there").0;
+        let split = whole.split("m", ShardId(1)).expect("key should not be a boundary yet").0;
         let (old, new) = (ShardId(0), ShardId(1));
         let steps: [(ConfigChange, &[Option<GroupId>], &RegionTable); 4] = [
             (ConfigChange::Initial, &[one], &whole),

@@ -3,6 +3,8 @@
 //! A step is taken only if the target ends up less loaded than the source was, so a hot region
 //! cannot bounce forever. Transferring ownership to an existing replica is preferred to moving
 //! data.
+//!
+//! `R` identifies a region and `S` a store, which is a group or a node depending on the caller.
 
 use alloc::collections::BTreeMap;
 use alloc::vec::Vec;
@@ -128,7 +130,7 @@ pub fn size_round<R: Copy + Ord, S: Copy + Ord>(
     steps
 }
 
-/// Moves a region off the busiest store. If `owners` is false only followers move, which preserves
+/// Moves a region off the busiest store. If `balance_owners` is false only followers move, which preserves
 /// the owner balance.
 fn shed_load<R: Copy + Ord, S: Copy + Ord>(
     regions: &[RegionLoad<R, S>],

@@ -36,9 +36,9 @@ impl MergeBlocker {
     #[must_use]
     pub fn message(self) -> &'static str {
         match self {
-            Self::Large => "they are not small",
-            Self::Hot => "they are busy",
-            Self::Cooldown => "something was done to them lately",
+            Self::Large => "the regions are too large",
+            Self::Hot => "their combined load is too high",
+            Self::Cooldown => "one of them was split or moved recently",
         }
     }
 }

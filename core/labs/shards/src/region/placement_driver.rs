@@ -22,7 +22,7 @@ pub enum MoveCause {
     Load(LoadStats),
     NodeDown,
     Drained,
-    /// The replica needlessly shares a region or rack with a peer.
+    /// The replica needlessly shares a geographic region or rack with a peer.
     SharedDomain,
 }
 

@@ -32,7 +32,7 @@ pub const BALANCE_MODES: &[(BalanceMode, &str)] = &[
     (BalanceMode::Count, "count"),
     (BalanceMode::Load, "load"),
     (BalanceMode::Size, "size"),
-    (BalanceMode::GroupPerShard, "apart"),
+    (BalanceMode::GroupPerShard, "group-per-shard"),
 ];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,13 +96,14 @@ pub struct ShardSummary {
     pub stats: RegionStats,
 }
 
+/// The planner's reason for taking no action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HoldReason {
     Unsplittable(ShardId, NoSplitReason),
     MergeBlocked(MergeBlocker),
     Balanced,
     NoImprovement,
-    /// True if nodes are balanced; false if no move would help.
+    /// Nodes are balanced, or else no move would help.
     NodeBalance(bool),
     /// No node can take this group's replica.
     DrainBlocked(GroupId),
@@ -260,7 +261,7 @@ fn plan_balance(
 
 #[must_use]
 pub fn format_load(stats: &LoadStats) -> alloc::string::String {
-    alloc::format!("the busiest group bears {}, the mean is {}", stats.max, stats.mean)
+    alloc::format!("the busiest group has load {}, the mean is {}", stats.max, stats.mean)
 }
 
 #[cfg(test)]

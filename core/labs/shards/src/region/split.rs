@@ -44,12 +44,12 @@ impl NoSplitReason {
     #[must_use]
     pub fn message(self) -> &'static str {
         match (self.hot_key, self.sequential) {
-            (true, false) => "one key is popular, and no cut divides it",
+            (true, false) => "a single hot key dominates the load",
             (false, true) => {
-                "the operations move in one direction, and a cut would lie behind them"
+                "access is sequential, so the load would stay on one side of any split"
             }
-            (true, true) => "one key is popular, and the popular key moves in one direction",
-            (false, false) => "no key of the sample has half of the load on either side",
+            (true, true) => "a single hot key dominates the load and advances sequentially",
+            (false, false) => "no sampled key divides the load evenly",
         }
     }
 }

@@ -94,7 +94,7 @@ mod tests {
     fn splits_and_merges() {
         let table = RegionTable::evenly_split(alloc::vec!["d", "a", "c", "b"], 2);
         assert_eq!(["", "a", "b", "c", "x"].map(|key| table.region(key).0), [0, 0, 0, 1, 1]);
-        let (split, old) = table.split("b", ShardId(7)).expect("no region begins there");
+        let (split, old) = table.split("b", ShardId(7)).expect("key should not be a boundary yet");
         assert_eq!(
             (old, split.region("b"), split.region("a")),
             (ShardId(0), ShardId(7), ShardId(0))
@@ -104,7 +104,7 @@ mod tests {
             Some(("b", Some("c")))
         );
         assert_eq!(split.split("c", ShardId(8)), None);
-        let (merged, before, absorbed) = split.merge("bb").expect("there is one before it");
+        let (merged, before, absorbed) = split.merge("bb").expect("region should have a left neighbour");
         assert_eq!((merged, before, absorbed), (table.clone(), ShardId(0), ShardId(7)));
         assert_eq!(table.merge(""), None);
         // There are no more regions than keys.

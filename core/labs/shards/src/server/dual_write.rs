@@ -29,6 +29,7 @@ const PAUSE_INTERVAL: Duration = Duration::millis(600);
 #[derive(Clone, Debug)]
 pub(super) struct PendingDualWrite {
     chunk: Rc<MigrationChunk>,
+    /// The waiting client and the sequence number of its request.
     client: Option<(NodeId, u32)>,
     outcome: Outcome,
     sent_at: Time,
@@ -207,7 +208,7 @@ impl Server {
         }
     }
 
-    // --- Writes that wait ------------------------------------------------------------------------
+    // --- Paused writes ---------------------------------------------------------------------------
 
     /// Has no effect within `PAUSE_INTERVAL` of the previous pause.
     pub(super) fn pause_writes(&mut self, group: GroupId, shard: ShardId, now: Time) {

@@ -136,13 +136,13 @@ impl Server {
         if controllers.contains(&ctx.id) || controllers.is_empty() {
             return;
         }
-        if !self.poll_target.1 {
-            self.poll_target.0 += 1;
+        if !self.poll_answered {
+            self.polled_controller += 1;
         }
-        self.poll_target.1 = false;
-        let to = controllers[self.poll_target.0 % controllers.len()];
+        self.poll_answered = false;
+        let to = controllers[self.polled_controller % controllers.len()];
         let after = self.configurations.len() as u32;
-        ctx.send(to, Message::GetConfigurations { after, last: false });
+        ctx.send(to, Message::GetConfigurations { after, latest_only: false });
     }
 
     pub(super) fn on_configurations(
@@ -150,7 +150,7 @@ impl Server {
         list: &[Rc<Configuration>],
         ctx: &mut ProcessContext<'_>,
     ) {
-        self.poll_target.1 = true;
+        self.poll_answered = true;
         let before = self.configurations.len();
         for next in list {
             if next.epoch as usize == self.configurations.len() + 1 {

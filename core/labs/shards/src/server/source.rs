@@ -32,9 +32,10 @@ pub(super) struct Transfer {
     /// Last acknowledged cursor.
     cursor: CopyCursor,
     /// The target has adopted the migration's epoch.
-    awaited: bool,
+    target_ready: bool,
     /// Send time and size of the unacknowledged chunk.
     in_flight: Option<(Time, u64)>,
+    /// Recipient of the latest chunk.
     to: Option<(GroupId, NodeId)>,
     leader_hint: Option<NodeId>,
     /// Retransmission timeout; doubles on each retry.
@@ -54,7 +55,7 @@ impl Default for Transfer {
         let cursor = CopyCursor::default();
         Self {
             cursor,
-            awaited: false,
+            target_ready: false,
             in_flight: None,
             to: None,
             leader_hint: None,
@@ -70,6 +71,7 @@ impl Default for Transfer {
 }
 
 impl Transfer {
+    /// Adapts the chunk size and timeout to the measured round trip. `scaled` takes a percentage.
     fn after_ack(&self, cursor: CopyCursor, now: Time) -> Self {
         let Self { chunk_bytes: mut bytes, mut min_rtt, mut base_timeout, probed_at, .. } = *self;
         let elapsed = self.in_flight.map_or(MAX_RETRY_BACKOFF, |(at, _)| now.since(at));
@@ -155,13 +157,13 @@ impl Server {
             }
             let transfer = self.transfers.entry(key).or_default();
             // Avoid a deadlock between groups that exchange shards.
-            let awaited = transfer.awaited || moves.iter().any(|(_, from, _)| *from == Some(to));
+            let target_ready = transfer.target_ready || moves.iter().any(|(_, from, _)| *from == Some(to));
             let (strategy, cursor) = (self.config.strategy.protocol(), transfer.cursor.clone());
-            let truncates = self.drops_tail(&cursor) && awaited;
-            if truncates || strategy.can_cut_over(&local.data, &cursor, awaited) {
+            let truncates = self.drops_tail(&cursor) && target_ready;
+            if truncates || strategy.can_cut_over(&local.data, &cursor, target_ready) {
                 continue;
             }
-            may_pause &= strategy.should_pause_writes(&local.data, &cursor, awaited);
+            may_pause &= strategy.should_pause_writes(&local.data, &cursor, target_ready);
             may_stop = false;
             let (epoch, data) = (next.epoch, local.data.clone());
             self.send_next_chunk(
@@ -358,14 +360,14 @@ impl Server {
     pub(super) fn on_chunk_ack(
         &mut self,
         key: (ShardId, u32),
-        (cursor, awaited): (CopyCursor, bool),
+        (cursor, target_ready): (CopyCursor, bool),
         ctx: &mut ProcessContext<'_>,
     ) {
         let Some(transfer) = self.transfers.get_mut(&key) else { return };
         if let Some(stream) = self.streams.get_mut(&key) {
             stream.truncate_before(cursor.from_version);
         }
-        *transfer = Transfer { awaited, ..transfer.after_ack(cursor, ctx.now) };
+        *transfer = Transfer { target_ready, ..transfer.after_ack(cursor, ctx.now) };
         // Other transfers may be waiting for in-flight capacity.
         self.reconcile_all(ctx);
     }

@@ -18,7 +18,7 @@ use alloc::vec::Vec;
 use shardlab_base::{Duration, NodeId, Time};
 use shardlab_raft::host::GroupId;
 
-/// By then the client is expected to have retried.
+/// Blocked requests are dropped after this long, by when the client should have retried.
 const MAX_BLOCK_TIME: Duration = Duration::seconds(1);
 
 #[derive(Clone, Debug)]
@@ -37,32 +37,32 @@ impl Server {
     pub(super) fn on_chunk(
         &mut self,
         from: NodeId,
-        on_chunk: &Rc<MigrationChunk>,
+        chunk: &Rc<MigrationChunk>,
         ctx: &mut ProcessContext<'_>,
     ) {
-        let group = on_chunk.to;
+        let group = chunk.to;
         let Some(member) = self.local_leader(group) else {
             let leader = self.remote_leader(group, ctx.id);
             return self.send_or_loopback(from, Message::Redirect { group, leader }, ctx);
         };
         let store = member.state().store.clone();
-        let key = (on_chunk.shard, on_chunk.epoch);
-        if on_chunk.requested_key.is_some() {
-            return self.propose(group, ShardCommand::Install(on_chunk.clone()), ctx.now);
+        let key = (chunk.shard, chunk.epoch);
+        if chunk.requested_key.is_some() {
+            return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
         }
-        if self.configurations.len() < on_chunk.epoch as usize {
+        if self.configurations.len() < chunk.epoch as usize {
             self.request_configurations(ctx);
         }
         let is_over = store.has_received(key.0, key.1) || store.has_aborted(key.0, key.1);
-        if on_chunk.is_dual_write && !is_over {
-            self.incoming_dual_writes.push((from, on_chunk.clone()));
-            return self.propose(group, ShardCommand::Install(on_chunk.clone()), ctx.now);
+        if chunk.is_dual_write && !is_over {
+            self.incoming_dual_writes.push((from, chunk.clone()));
+            return self.propose(group, ShardCommand::Install(chunk.clone()), ctx.now);
         }
-        let is_next = store.accepts(on_chunk) && !on_chunk.is_probe();
+        let is_next = store.accepts(chunk) && !chunk.is_probe();
         if is_over || !is_next {
-            return self.ack_chunk(from, on_chunk, &store, ctx);
+            return self.ack_chunk(from, chunk, &store, ctx);
         }
-        self.pending_chunks.insert(key, (from, on_chunk.clone()));
+        self.pending_chunks.insert(key, (from, chunk.clone()));
         self.propose_chunks(group, &store, ctx.now);
     }
 
@@ -161,8 +161,8 @@ impl Server {
         let message = match store.has_received(shard, epoch) {
             true => Message::MigrationComplete { group, shard, epoch },
             false => {
-                let (cursor, awaited) = (store.copy_cursor(shard, epoch), store.epoch() == epoch);
-                Message::ChunkAck { group, shard, epoch, cursor: Box::new(cursor), awaited }
+                let (cursor, target_ready) = (store.copy_cursor(shard, epoch), store.epoch() == epoch);
+                Message::ChunkAck { group, shard, epoch, cursor: Box::new(cursor), target_ready }
             }
         };
         self.send_or_loopback(to, message, ctx);

@@ -12,7 +12,7 @@ pub struct SnapshotRead {
     pub shard: ShardId,
     pub operation: Op,
     pub at: MvccTimestamp,
-    /// Refused if `at` is below the GC horizon.
+    /// Refused if `read_ts` is below the GC horizon.
     pub outcome: Outcome,
     pub horizon: MvccTimestamp,
 }

@@ -54,7 +54,7 @@ fn next_chunk(
     let (after, source) =
         (store.copy_cursor(SHARD, 2), CopySource { data, stream: None, first_dual_write: None });
     let batch =
-        strategy.protocol().next_batch(source, &after, true, max_bytes).expect("it goes on");
+        strategy.protocol().next_batch(source, &after, true, max_bytes).expect("strategy should produce a batch");
     let chunk = MigrationChunk {
         shard: SHARD,
         epoch: 2,
@@ -119,7 +119,7 @@ fn client_state_is_chunked_idempotently() {
                 store.install(&sent[at]);
             }
         }
-        let received = &store.shard(SHARD).expect("it is there").data;
+        let received = &store.shard(SHARD).expect("target should hold the shard").data;
         assert_eq!(
             (received.handoff(), received.key_count()),
             (data.handoff(), 60),
@@ -138,11 +138,11 @@ fn checksum_mismatch_restarts_copy() {
             if let Some((_, others)) = chunk.items.split_last().filter(|_| !is_lost) {
                 (chunk.items, is_lost) = (others.into(), true);
             }
-            let result = store.install(&Rc::new(chunk)).expect("it fits");
+            let result = store.install(&Rc::new(chunk)).expect("target should accept the chunk");
             mismatches += u32::from(matches!(result, InstallResult::ChecksumMismatch));
-            assert!(mismatches < 2, "{strategy:?} never arrives");
+            assert!(mismatches < 2, "{strategy:?}: checksum mismatched again after the restart");
         }
-        let received = &store.shard(SHARD).expect("it is there").data;
+        let received = &store.shard(SHARD).expect("target should hold the shard").data;
         assert_eq!((mismatches, received.key_count()), (1, 30), "{strategy:?}");
     }
 }

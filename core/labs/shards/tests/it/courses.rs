@@ -2,6 +2,9 @@
 //!
 //! The original limits apply, but long runs are shortened. A join takes two configurations here,
 //! and seeded message orders replace DSLabs' state search.
+//!
+//! Tests keep their upstream names, in which a "clerk" is a client, "ctrler" and "master" mean the
+//! controller, and `5a` to `5c` are parts of the MIT lab.
 
 use std::fmt::Write;
 use std::rc::Rc;
@@ -43,7 +46,7 @@ fn run_store(network: &str, groups: u32, clients: u32, seconds: u32, script: &st
     let (machines, rate) = (3 * groups, clients * if network == RELIABLE { 30 } else { 3 });
     run_checked(&format!(
         "{network}shards {machines} machines, 1 group, 12 shards, timeout 200ms, deadline 20s\nload 60 keys \"user:{{n}}\"\n\
-        traffic c: {rate}/s, {MIX}, keys uniform of 60, {clients} clients\n{script}\nat {seconds}s quiet c\nend {}s\n\
+        traffic c: {rate}/s, {MIX}, keys uniform of 60, {clients} clients\n{script}\nat {seconds}s stop-traffic c\nend {}s\n\
         {INVARIANTS}expect failed = 0\n",
         seconds + 1
     ))
@@ -58,14 +61,14 @@ fn metric_at(session: &mut Session, millis: u64, name: &str) -> i64 {
     session.seek(Time(millis * 1_000));
     while !session.compute(1_000_000) {}
     let found = session.metrics().into_iter().find(|it| it.name == name);
-    found.unwrap_or_else(|| panic!("there is no {name}")).value / 1_000_000
+    found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
 
 /// Each configuration with its shard count per group.
 fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)> {
     session.seek(session.end());
     while !session.compute(1_000_000) {}
-    let view = session.views::<Process>().next().expect("there is a store");
+    let view = session.views::<Process>().next().expect("scenario should have a sharded store");
     let shares = |it: &Configuration| {
         it.groups
             .iter()
@@ -73,7 +76,7 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
             .collect()
     };
     view.lab_metrics()
-        .expect("it is measured")
+        .expect("lab metrics should exist")
         .configurations
         .iter()
         .map(|(_, it)| (shares(it), it.clone()))
@@ -81,7 +84,7 @@ fn configurations(session: &mut Session) -> Vec<(Vec<usize>, Rc<Configuration>)>
 }
 
 fn final_shares(session: &mut Session) -> Vec<usize> {
-    configurations(session).pop().expect("there is one").0
+    configurations(session).pop().expect("a configuration should exist").0
 }
 
 fn staggered(
@@ -103,18 +106,18 @@ fn read_without(group: u32, shards: u32, script: &str) -> (Session, [i64; 2]) {
         at 3500ms crash {}\n{reads}end 6s\nexpect linearizable\nexpect one-owner\n",
         nodes_of(group)
     ));
-    let [all, failed] = ["operations", "failed"].map(|name| metric_at(&mut session, 6_000, name));
-    let last = configurations(&mut session).pop().expect("there is one").1;
+    let [total, failed] = ["operations", "failed"].map(|name| metric_at(&mut session, 6_000, name));
+    let last = configurations(&mut session).pop().expect("a configuration should exist").1;
     let is_down = |key: &u32| {
         let owner = last.owner(last.shard(&shardlab_storage::Key::new(&format!("user:{key}"))));
         owner.is_some_and(|owner| owner.0 == group)
     };
     assert_eq!(
-        (all, failed),
+        (total, failed),
         (60, (0..60).filter(is_down).count() as i64),
-        "its keys fail, and no others"
+        "exactly the keys of the crashed group should fail"
     );
-    (session, [all - failed, failed])
+    (session, [total - failed, failed])
 }
 
 mod mit {
@@ -129,7 +132,7 @@ mod mit {
     #[test]
     fn static_one_shard_group_5a() {
         // Partition the client from each possible leader in turn.
-        let cuts = (1..=3).map(|it| format!("at {it}s cut c1 | n{it}\nat {it}900ms heal\n"));
+        let cuts = (1..=3).map(|it| format!("at {it}s partition c1 | n{it}\nat {it}900ms heal\n"));
         run_store(RELIABLE, 1, 1, 5, &(cuts.collect::<String>() + "expect operations > 50"));
     }
 
@@ -149,7 +152,7 @@ mod mit {
         ));
         let mut stored_bytes = |millis| {
             metric_at(&mut session, millis, "shard-moves");
-            let view = session.views::<Process>().next().expect("there is a store");
+            let view = session.views::<Process>().next().expect("scenario should have a sharded store");
             let servers =
                 view.cluster.nodes().filter_map(|node| match view.cluster.machine(node)? {
                     Process::Server(server) => Some(server),
@@ -162,7 +165,7 @@ mod mit {
             data.map(|it| it.live_bytes()).sum::<u64>() / 3
         };
         let (before, after) = (stored_bytes(900), stored_bytes(3_000));
-        assert!(before >= 60_000 && after <= before + 10_000, "{before} became {after}");
+        assert!(before >= 60_000 && after <= before + 10_000, "stored bytes went from {before} to {after}");
     }
 
     #[test]
@@ -239,7 +242,7 @@ mod mit {
         let key = (0..60)
             .map(|it| format!("user:{it}"))
             .find(|key| owners(key).iter().all(|it| *it == Some(1)));
-        let key = key.expect("a shard of the first group stays");
+        let key = key.expect("some shard should never leave g1");
         let scenario = format!(
             "{scenario}every 20ms from 3s until 7s c1: get {key}\nexpect p99 < 50ms\nexpect linearizable\n"
         );
@@ -285,17 +288,17 @@ mod mit {
                 script,
                 "at {millis}ms {command} g2\nat {soon}ms {fault}\nat {later}ms {heal}"
             )
-            .expect("it is a text");
+            .expect("writing to a String cannot fail");
         }
         let (clients, quiet) =
-            (clients.max(1), if clients == 0 { "at 900ms quiet c\n" } else { "" });
+            (clients.max(1), if clients == 0 { "at 900ms stop-traffic c\n" } else { "" });
         let mut session =
             run_store(network, 2, clients, 21, &format!("{script}{quiet}expect shard-moves = 36"));
         assert_eq!(final_shares(&mut session), [12]);
     }
 
     fn partition(node: u32) -> [String; 2] {
-        [format!("cut n{node}"), "heal".to_owned()]
+        [format!("partition n{node}"), "heal".to_owned()]
     }
 
     /// After resuming, each controller has the command and may believe it leads.
@@ -324,7 +327,7 @@ mod mit {
     fn partition_controller_join_5c() {
         for node in 7..=9 {
             let script = format!(
-                "at 1s crash {0}\nat 1s join g2\nat 2s cut n{node}\nat 3s restart {0}\nat 5s heal\nexpect configurations = 3",
+                "at 1s crash {0}\nat 1s join g2\nat 2s partition n{node}\nat 3s restart {0}\nat 5s heal\nexpect configurations = 3",
                 nodes_of(2)
             );
             assert_eq!(
@@ -368,7 +371,7 @@ mod dslabs {
 
     #[test]
     fn master_test01_commands_return_ok() {
-        // The first one, two for each join, a move and a leave.
+        // The initial configuration, two for each join, a move and a leave.
         assert_eq!(master(1, COMMANDS).len(), 7);
     }
 
@@ -408,10 +411,10 @@ mod dslabs {
             "{RELIABLE}shards 9 machines, 1 group, 10 shards\n{COMMANDS}end 5s\n"
         ));
         let all: Vec<_> = configurations(&mut session).into_iter().map(|it| it.1).collect();
-        let cluster = session.sites::<Process>().next().expect("there is a store");
+        let cluster = session.sites::<Process>().next().expect("scenario should have a sharded store");
         let last = cluster.nodes().last().and_then(|node| cluster.machine(node));
-        let Some(Process::Server(server)) = last else { panic!("the last node is a controller") };
-        let (_, replica) = server.replicas().next().expect("it has a replica");
+        let Some(Process::Server(server)) = last else { panic!("the last node should be a controller") };
+        let (_, replica) = server.replicas().next().expect("controller node should host a replica");
         for number in 0..all.len() {
             assert_eq!(replica.state().controller.after(number as u32), &all[number..]);
         }
@@ -467,7 +470,7 @@ mod dslabs {
     fn test05_progress_with_majorities() {
         join_leave(
             RELIABLE,
-            "at 0s cut n3\nat 0s cut n6\nat 0s cut n9\nat 0s cut n12\nat 11s heal",
+            "at 0s partition n3\nat 0s partition n6\nat 0s partition n9\nat 0s partition n12\nat 11s heal",
         );
     }
 
@@ -475,8 +478,8 @@ mod dslabs {
     fn test06_repeated_partitioning() {
         let mut script = staggered("join", 2..=3, (500, 0));
         for (round, group) in (0..3).flat_map(|round| (0..3).map(move |group| (round, group))) {
-            writeln!(script, "at {}s cut n{}", 2 + 4 * round, 3 * group + round + 1)
-                .expect("it is a text");
+            writeln!(script, "at {}s partition n{}", 2 + 4 * round, 3 * group + round + 1)
+                .expect("writing to a String cannot fail");
         }
         run_store(
             RELIABLE,
@@ -497,7 +500,7 @@ mod dslabs {
                 round * 5 % 12,
                 1 + round % 3
             )
-            .expect("it is a text");
+            .expect("writing to a String cannot fail");
         }
         run_store(network, 3, 5, 16, &(script + "expect p999 < 4s\nexpect shard-moves > 12"));
     }
@@ -528,7 +531,7 @@ mod dslabs {
             let script = if groups == 2 { "at 200ms join g2\nat 1s leave g1\n" } else { "" };
             run_checked(&format!(
                 "seed {seed}\n{UNORDERED}shards 6 machines, 1 group, 2 shards, {replicas} replicas, 1 controller\n\
-                traffic c: 8/s, 50% get 50% append, keys uniform of 2, {clients} clients\n{script}at 4s quiet c\nend 6s\n{INVARIANTS}"
+                traffic c: 8/s, 50% get 50% append, keys uniform of 2, {clients} clients\n{script}at 4s stop-traffic c\nend 6s\n{INVARIANTS}"
             ));
         }
     }

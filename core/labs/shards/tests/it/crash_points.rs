@@ -1,4 +1,4 @@
-//! Crashes a client, or the leader of the source, target or controller, at each step of a migration.
+//! Crashes a client or the source, target or controller leader at each step of a migration.
 //!
 //! The crash points are sampled; `SHARDLAB_TEST_SCALE=113` tries all of them.
 
@@ -15,11 +15,11 @@ use crate::LABS;
 const SCENARIO: &str = "\
 seed     3
 network  latency 1ms..2ms
-shards   6 machines, 2 groups, 2 shards, poll 20ms, timeout 100ms, moves WAY
+shards   6 machines, 2 groups, 2 shards, poll 20ms, timeout 100ms, moves STRATEGY
 load     80 keys \"user:{n}\", values 2kB
 traffic  c: 150/s, 30% get 30% put 20% cas 20% append, keys uniform of 6, 5 clients
 at 1s    move s0 to g2
-at 3s    quiet c
+at 3s    stop-traffic c
 end      5s
 expect   linearizable
 expect   durable
@@ -38,11 +38,11 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
     let leads = |group: &str| {
         let text = format!("leads {group}, ");
         let mut last = events.iter().rev().filter(|it| it.text.contains(&text));
-        last.next().unwrap_or_else(|| panic!("somebody leads {group}")).node_name.clone()
+        last.next().unwrap_or_else(|| panic!("no leader was elected for {group}")).node_name.clone()
     };
     let first = events.iter().position(|it| it.kind == "configured" && it.at >= Time(1_000_000));
     let last = events.iter().rposition(|it| ["shard-deleted", "move-cancelled"].contains(&it.kind));
-    let (first, last) = (first.expect("it is decided"), last.expect("it is deleted"));
+    let (first, last) = (first.expect("migration should start"), last.expect("migration should finish or be cancelled"));
     let mut times: Vec<Time> = events[first..=last].iter().map(|it| it.at).collect();
     times.push(Time(events[last].at.0 + 1));
     times.dedup();
@@ -50,7 +50,7 @@ fn crash_points(session: &Session) -> (Vec<Time>, [String; 3]) {
 }
 
 fn crash_scenarios(strategy: &str, extra: &str) -> Vec<String> {
-    let base = SCENARIO.replace("WAY", strategy) + extra;
+    let base = SCENARIO.replace("STRATEGY", strategy) + extra;
     let (times, leaders) = crash_points(&run_headless(LABS, &base));
     let mut scenarios = Vec::new();
     let faults = leaders.iter().flat_map(|node| [("crash", &**node), ("wipe", node)]);
@@ -96,12 +96,12 @@ fn the_leader_of_a_group_has_a_name_and_is_restarted_under_it() {
         );
         let mut machines = |millis: u64| {
             session.seek(Time(millis * 1_000));
-            session.views::<Process>().find_map(fact::store).expect("there is a store").machines
+            session.views::<Process>().find_map(fact::store).expect("scenario should have a sharded store").machines
         };
         let leads = |it: &&ShardMachineView| {
             it.replicas.iter().any(|it| it.group.ends_with(group) && it.is_leader)
         };
-        let leader = machines(1_999).iter().find(leads).expect("it is led").name.clone();
+        let leader = machines(1_999).iter().find(leads).expect("group should have a leader").name.clone();
         assert!(machines(2_900).iter().find(leads).is_some_and(|next| next.name != leader));
         let events = session.events(0, u32::MAX).into_iter();
         let faults = events.filter(|it| it.lane == TimelineLane::Fault && it.at.0 % 1_000_000 == 0);
@@ -115,16 +115,16 @@ fn a_message_of_a_leader_can_be_dropped() {
     let session = run_script("every 1ms from 1s until 1100ms drop g1.leader -> n2");
     assert!(metric(&session, "lost-messages") > 0);
     let warnings = run_script("at 1s drop controller.leader -> n1").runtime_warnings();
-    assert!(warnings[0].message.contains("none was on its way"), "{warnings:?}");
+    assert!(warnings[0].message.contains("no message was in flight"), "{warnings:?}");
 }
 
 #[test]
 fn group_used_as_node_warns_once() {
     for (line, expected) in [
-        ("at 1s crash g1", "The machine that leads it is g1.leader."),
-        ("at 1s cut controller | others", "is controller.leader."),
-        ("when g1 shard-sent crash n1", "this never comes"),
-        ("at 1s move s1 to n2", "n2 is none"),
+        ("at 1s crash g1", "use `g1.leader` for its leader"),
+        ("at 1s partition controller | others", "use `controller.leader`"),
+        ("when g1 shard-sent crash n1", "trigger never fires"),
+        ("at 1s move s1 to n2", "`n2` is not a replica group"),
     ] {
         let session = run_script(line);
         let all = [session.diagnostics(), session.runtime_warnings()].concat();

@@ -8,7 +8,7 @@ use crate::region_sweep;
 
 /// Coverage counters that guard against vacuous passes.
 const COUNTS: [&str; 6] =
-    ["committed-pairs", "locks-met", "locks-forward", "locks-back", "locks-cut", "locks-moved"];
+    ["committed-pairs", "lock-conflicts", "locks-rolled-forward", "locks-rolled-back", "locks-split", "locks-moved"];
 
 /// Cycles through skewed snapshot reads, MVCC and no MVCC. A client always crashes.
 fn scenario(seed: u64, extra: &str) -> String {
@@ -25,13 +25,13 @@ fn scenario(seed: u64, extra: &str) -> String {
     };
     let (ttl, crash_at) = ([500, 40][seed as usize % 11 % 2], 2_000 + seed * 977 % 9_000);
     let text = text.replace(", moves", &format!(", pairs 80%, lock-ttl {ttl}ms, moves"));
-    format!("{text}at {crash_at}ms crash c2\nexpect whole-pairs\nexpect unlocked\n")
+    format!("{text}at {crash_at}ms crash c2\nexpect atomic-pairs\nexpect unlocked\n")
 }
 
 fn run_scenario(text: &str) -> ([u64; 6], Vec<String>) {
     let session = run_headless(LABS, text);
     let mut violated = violations(&session);
-    violated.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
+    violated.extend((counters(&session, ["checksum-mismatches"]) != [0]).then(|| "migration checksum mismatch".into()));
     (counters(&session, COUNTS), violated)
 }
 
@@ -46,7 +46,7 @@ fn transactions_are_atomic_and_release_locks() {
 fn atomic_under_hash_sharding_and_replica_moves() {
     let mut moved = 0;
     for seed in scale::seeds(6, 1..=30).into_iter().filter(|seed| seed % 3 > 0) {
-        let store = ["8 shards, balance count", "3 regions, balance apart"][seed as usize % 2];
+        let store = ["8 shards, balance count", "3 regions, balance group-per-shard"][seed as usize % 2];
         let text = scenario(seed, "");
         let is_kept = |line: &&str| {
             !line.starts_with("shards") && !line.contains("\"k0") && !line.contains("\"k1")
@@ -64,14 +64,14 @@ fn atomic_under_hash_sharding_and_replica_moves() {
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn finds_split_that_drops_locks() {
-    let text = |seed| scenario(seed, "bug split-unlocks\n");
+    let text = |seed| scenario(seed, "bug split-loses-locks\n");
     let shows = |seed: &u64| {
         let violated = run_scenario(&text(*seed)).1;
-        ["whole-pairs", "linearizable"]
+        ["atomic-pairs", "linearizable"]
             .iter()
             .all(|invariant| violated.iter().any(|it| it.contains(invariant)))
     };
-    let seed = (1..=60).find(shows).expect("60 days show it");
+    let seed = (1..=60).find(shows).expect("one of 60 seeds should expose the bug");
     println!("failing scenario:\n{}---", text(seed));
     // The scenario must pass without the bug.
     assert_eq!(run_scenario(&scenario(seed, "")).1, Vec::<String>::new());
@@ -101,7 +101,7 @@ at 2300ms move \"a\" to g3
 at 4s c2: get x
 end 8s
 expect unlocked
-expect locks-forward = 1
+expect locks-rolled-forward = 1
 expect failed = 0",
     );
     assert!(
@@ -116,7 +116,7 @@ fn commit_counts_both_keys_and_rollback_is_untested() {
         "network latency 20ms\nat 2s c1: put a 1 and put x 1\nend 4s\nshards 4 shards, poll 10ms";
     assert_eq!(run_verdicts(&format!("{store}\nexpect keys = 2\n"))[0].holds, Some(true));
     let back =
-        run_verdicts(&format!("{store}, lock-ttl 10ms\nexpect whole-pairs\nexpect failed = 2\n"));
+        run_verdicts(&format!("{store}, lock-ttl 10ms\nexpect atomic-pairs\nexpect failed = 2\n"));
     assert!(back[0].is_untested() && back[1].holds == Some(true), "{back:?}");
     let then = "lock-ttl 10ms\nwhen failed c2: put y 1\nexpect keys = 1";
     assert_eq!(run_verdicts(&format!("{store}, {then}\n"))[0].holds, Some(true));
@@ -138,8 +138,8 @@ at 25s move s0 to g2
 end 29s
 expect committed-pairs > 5000
 expect settled
-expect dark-time < 500ms
-expect whole-pairs"
+expect shard-downtime < 500ms
+expect atomic-pairs"
         ));
         assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{strategy}: {verdicts:?}");
     }
@@ -152,7 +152,7 @@ fn rejects_unsupported_transactions() {
         session
             .diagnostics()
             .iter()
-            .any(|it| !it.is_warning && it.message.contains("two different keys"))
+            .any(|it| !it.is_warning && it.message.contains("two distinct keys"))
     };
     assert!(!is_refused("put x 1 and delete y"));
     for what in ["put x 1 and put x 2", "put x 1 and get y", "put x 1 and put y 1 and put z 1"] {

@@ -19,7 +19,7 @@ fn run_checked(text: &str) -> Session {
 
 fn configurations(session: &Session) -> Vec<Configuration> {
     let metrics =
-        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("there is a store");
+        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("scenario should have a sharded store");
     metrics.configurations.iter().map(|(_, it)| (**it).clone()).collect()
 }
 
@@ -34,11 +34,11 @@ fn migration_scenario(seed: u32, strategy: &str) -> String {
 #[test]
 fn catch_up_downtime_is_at_most_two_rtts_and_a_sync() {
     for seed in 1..=8 {
-        run_checked(&(migration_scenario(seed, "catch-up") + "expect dark-time <= 22ms\n"));
+        run_checked(&(migration_scenario(seed, "catch-up") + "expect shard-downtime <= 22ms\n"));
     }
 }
 
-/// Clients learn of the second move when the first one is over, long before its old owner stops.
+/// Clients learn of the second migration when the first ends, long before its source stops serving.
 #[test]
 fn routes_to_source_during_migration() {
     let seconds = ["move s2 to g3", "move s0 to g3", "leave g2"];
@@ -118,7 +118,7 @@ fn stale_fallback_does_not_block_client() {
         ))
     };
     // Requests forwarded by the first owner are lost.
-    scenario("catch-up, forward", "at 2s cut n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
+    scenario("catch-up, forward", "at 2s partition n1 | n2\nat 3s crash n2\nat 3500ms restart n2");
     // Only the second owner is up.
     scenario(
         "catch-up",
@@ -131,7 +131,7 @@ fn stop_copy_obeys_throttle_and_pause() {
     let moved = |commands: &str, downtime: &str| {
         run_checked(&format!(
             "network latency 1ms, bandwidth 2MB/s\nshards 6 machines, 2 groups, 2 shards, snapshot every 10MB, moves stop-copy\n\
-             load 200 keys, values 2kB\nat 1s move s0 to g2\n{commands}end 5s\nexpect shard-moves = 1\nexpect dark-time {downtime}\n"
+             load 200 keys, values 2kB\nat 1s move s0 to g2\n{commands}end 5s\nexpect shard-moves = 1\nexpect shard-downtime {downtime}\n"
         ));
     };
     moved("", "< 500ms");
@@ -148,7 +148,7 @@ fn a_shard_with_a_thousand_clients_moves_over_a_slow_wire() {
     for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot, pairs 30%"] {
         run_checked(&format!(
             "network latency 5ms, bandwidth 50kB/s\nshards 6 machines, 2 groups, 1 shard, moves {strategy}\nload 20 keys\n\
-             at 500ms traffic t: 100/s, 100% put, values 10B, 1000 clients\nat 30s quiet t\nat 31s move s0 to g2\nend 50s\n\
+             at 500ms traffic t: 100/s, 100% put, values 10B, 1000 clients\nat 30s stop-traffic t\nat 31s move s0 to g2\nend 50s\n\
              expect shard-moves = 1\nexpect shard-bytes > 15kB\nexpect settled\n"
         ));
     }
@@ -162,12 +162,12 @@ fn chunked_dedup_table_survives_faults() {
              network latency 1ms..3ms, loss 5%\n\
              shards 5 machines, 2 groups, 1 shard, moves stop-copy, verify, snapshot every 4kB\n\
              traffic c: 150/s, 40% get 60% append, keys uniform of 100, 200 clients\n\
-             nemesis crash cut duplicate reorder, aim leader, every 500ms..1500ms, lasting 200ms..1s, from 2s, until 9s\n\
+             nemesis crash partition duplicate reorder, target leader, every 500ms..1500ms, lasting 200ms..1s, from 2s, until 9s\n\
              at 1s throttle-moves 15kB/s\n\
              at 2s move s0 to g2\n\
              at 5s move s0 to g1\n\
              at 8s move s0 to g2\n\
-             at 12s quiet c\n\
+             at 12s stop-traffic c\n\
              end 25s\n\
              expect linearizable\n\
              expect durable\n\
@@ -178,7 +178,7 @@ fn chunked_dedup_table_survives_faults() {
     };
     for seed in 1..=4 {
         let session = run_checked(&scenario(seed));
-        assert!(events(&session).iter().any(|it| it.text.contains("knows of its clients")));
+        assert!(events(&session).iter().any(|it| it.text.contains("per-client state")));
     }
     assert!(
         (1..=4)
@@ -191,9 +191,9 @@ fn late_dual_write_does_not_block_client_chunks() {
     for seed in [1, 5] {
         run_checked(&format!(
             "seed {seed}\nnetwork latency 1ms..10ms\nshards 3 machines, 2 groups, 1 shard, moves dual-write\n\
-             traffic a: 1000/s, 100% get, 1000 clients\nat 3s quiet a\ntraffic b: 1000/s, 100% get, 1000 clients\nat 3s quiet b\n\
+             traffic a: 1000/s, 100% get, 1000 clients\nat 3s stop-traffic a\ntraffic b: 1000/s, 100% get, 1000 clients\nat 3s stop-traffic b\n\
              at 3s traffic c: 30/s, 100% put, keys uniform of 20, values 10B, 50 clients\nat 4s move s0 to g2\nend 5s\n\
-             expect shard-moves = 1\nexpect dark-time < 100ms"
+             expect shard-moves = 1\nexpect shard-downtime < 100ms"
         ));
     }
 }
@@ -220,16 +220,16 @@ fn throttled_chunk_follows_leader_hint() {
 fn partitioned_leader_counts_as_outage() {
     let load = "load 100 keys\ntraffic c: 50/s, 100% put, 20 clients\nend 6s";
     let alone =
-        format!("shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s cut n3 | others");
+        format!("shards 3 machines, 3 groups, 3 shards, 1 replica\n{load}\nat 2s partition n3 | others");
     run_checked(&format!(
-        "{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-hit > 20%"
+        "{alone}\nexpect write-outage = 4s\nexpect unserved = 1\nexpect keys-affected > 20%"
     ));
     run_checked(&format!(
-        "{alone}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect hit-directly > 1%"
+        "{alone}\nat 4s heal\nexpect write-outage = 2s\nexpect unserved = 0\nexpect affected-directly > 1%"
     ));
     for (cut, outage) in [("g1.leader | others", "in 100ms..1s"), ("n4 | others", "= 0ms")] {
         run_checked(&format!(
-            "shards 3 machines, 1 group\n{load}\nat 2s cut {cut}\nexpect write-outage {outage}\nexpect unserved = 0"
+            "shards 3 machines, 1 group\n{load}\nat 2s partition {cut}\nexpect write-outage {outage}\nexpect unserved = 0"
         ));
     }
 }
@@ -239,12 +239,12 @@ fn key_downtime_includes_open_waits() {
     let text = "shards 3 machines, 2 groups, 2 shards\nload 400 keys, values 1kB\ntraffic c: 50/s, 100% get\n\
                 at 500ms throttle-moves 10kB/s\nat 1s move s0 to g2\nend 5s\nexpect shard-moves = 0";
     for (extra, downtime) in [("", "in 3s..4s"), ("at 2s cancel-move s0", "in 500ms..1500ms")] {
-        let session = run_checked(&format!("{text}\n{extra}\nexpect key-dark {downtime}"));
+        let session = run_checked(&format!("{text}\n{extra}\nexpect key-downtime {downtime}"));
         assert_eq!(session.verdicts()[1].holds, Some(true));
     }
 }
 
-/// One of three groups has two of four regions, whichever moves.
+/// Four regions on three groups can never be balanced, so the balancer must stop moving them.
 #[test]
 fn balancer_converges_under_uniform_load() {
     let session = run_checked(
@@ -252,7 +252,7 @@ fn balancer_converges_under_uniform_load() {
          traffic c: 300/s, 100% get, keys uniform of 400, 20 clients\nend 60s\nexpect group-load > 1.3",
     );
     let metrics =
-        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("there is a store");
+        session.views::<Process>().find_map(|it| it.lab_metrics()).expect("scenario should have a sharded store");
     assert!(metrics.moves.iter().all(|it| it.decided_at < Time(15_000_000)), "{:?}", metrics.moves);
 }
 
@@ -264,15 +264,15 @@ fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
             LABS,
             &format!(
                 "seed {seed}\nnetwork latency 1ms..3ms\ndisk sync 5ms\nshards 3 machines, 2 groups, 1 region, balance off, forward\n\
-             load 20 keys\nat 1s traffic c: 1000/s, 100% scan, 20 clients\nat 1500ms move s0 to g2\nat 2s quiet c\nend 3s\n"
+             load 20 keys\nat 1s traffic c: 1000/s, 100% scan, 20 clients\nat 1500ms move s0 to g2\nat 2s stop-traffic c\nend 3s\n"
             ),
         );
         let events = events(&session);
-        let refused = events.iter().filter(|it| it.text.contains("that shard is not served here"));
+        let refused = events.iter().filter(|it| it.text.contains("shard not served here"));
         let refused = refused
             .filter(|it| matches!(it.category, shardlab_runtime::session::EventCategory::Sent(_)))
             .count() as i64;
-        assert_eq!(metric_millionths(&session, "turned-away"), refused * 1_000_000);
+        assert_eq!(metric_millionths(&session, "wrong-shard-errors"), refused * 1_000_000);
         all += refused;
     }
     assert!(all > 0);
@@ -281,9 +281,9 @@ fn every_scan_that_is_refused_is_counted_also_where_calls_are_forwarded() {
 #[test]
 fn no_call_is_refused_where_calls_are_forwarded() {
     for strategy in ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"] {
-        run_checked(&(migration_scenario(1, strategy) + "expect turned-away > 0\n"));
+        run_checked(&(migration_scenario(1, strategy) + "expect wrong-shard-errors > 0\n"));
         // No request timed out either.
-        let extra = "expect turned-away = 0\nexpect forwarded > 0\nexpect retries = 0\n";
+        let extra = "expect wrong-shard-errors = 0\nexpect forwarded > 0\nexpect retries = 0\n";
         run_checked(&(migration_scenario(1, &format!("{strategy}, forward")) + extra));
     }
 }
@@ -299,7 +299,7 @@ fn groups_that_do_not_move_lose_less_than_a_twentieth_of_their_throughput() {
              at 500ms traffic c: closed, 50% get 50% put, keys uniform of 500, values 50B, 50 clients\n{extra}end 2s\n"
         ));
         let metrics =
-            session.views::<Process>().find_map(|it| it.lab_metrics()).expect("there is a store");
+            session.views::<Process>().find_map(|it| it.lab_metrics()).expect("scenario should have a sharded store");
         let at_rest = metrics.heat.since(Time(1_000_000)).filter(|(shard, _)| shard.0 >= 2);
         at_rest.map(|(_, count)| count.completed).sum::<u32>()
     };
@@ -316,8 +316,8 @@ fn the_heat_map_has_all_the_time_that_machines_worked() {
             "node message 30us\nshards 3 machines, 2 groups, {parts}\nload 60 keys\n\
              at 1s traffic c: 200/s, 50% get 50% put, keys zipf 1.2, 8 clients\nat 1500ms move s0 to g2\nend 2s"
         ));
-        let view = session.views::<Process>().next().expect("there is a store");
-        let map = HeatMap::build(view, (8, 4), None).expect("there is a map");
+        let view = session.views::<Process>().next().expect("scenario should have a sharded store");
+        let map = HeatMap::build(view, (8, 4), None).expect("heat map should exist");
         let rows = map
             .rows
             .iter()
@@ -329,12 +329,12 @@ fn the_heat_map_has_all_the_time_that_machines_worked() {
             argmax(|it| u64::from(it.reads + it.writes)),
             "{parts}"
         );
-        let all = rows.iter().fold(map.overhead, |all, it| all + it.service_time);
+        let total = rows.iter().fold(map.overhead, |total, it| total + it.service_time);
         let is_worked_on =
             |it: &EventView| it.kind == "delivered" && ["n1", "n2", "n3"].contains(&&*it.node_name);
         let messages = events(&session).into_iter().filter(is_worked_on).count() as u64;
-        assert_eq!(all, Duration(30 * messages), "{parts}");
-        assert!(Duration::ZERO < map.overhead && map.overhead < all, "{parts}");
+        assert_eq!(total, Duration(30 * messages), "{parts}");
+        assert!(Duration::ZERO < map.overhead && map.overhead < total, "{parts}");
     }
 }
 
@@ -344,7 +344,7 @@ fn classifies_historical_and_rejected_reads() {
                  at 1s c1: put a 10\nat 2s c1: put a 40\nend 9s\n";
     run_checked(&format!(
         "{store}at 3500ms c2: get a by snapshot 2s ago\nat 3600ms c2: scan a 5 by snapshot 2s ago\nat 4s c2: get a\n\
-         expect true-past\nexpect wrong = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
+         expect stable-snapshots\nexpect stale-reads = 0\nexpect linearizable\nexpect staleness-max > 1s\n"
     ));
     run_checked(&format!(
         "{store}skew c3 2s\nat 3s c3: get a by snapshot\nat 8s c2: get a by snapshot 6500ms ago\n\
@@ -352,10 +352,10 @@ fn classifies_historical_and_rejected_reads() {
     ));
     let session =
         run_checked(&format!("{store}at 3s c2: get a by snapshot 2s ago\nexpect linearizable\n"));
-    assert!(session.verdicts()[0].reason.contains("leaves out 1 read of the past"));
+    assert!(session.verdicts()[0].reason.contains("excludes 1 read at past timestamps"));
     // A current-time snapshot on a slow clock does miss a write.
     run_checked(&format!(
-        "{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect wrong = 1\n"
+        "{store}skew c2 -1s\nat 2500ms c2: get a by snapshot\nexpect stale-reads = 1\n"
     ));
 }
 
@@ -382,14 +382,14 @@ fn old_versions_count_for_the_size_of_a_region() {
              traffic c: 100/s, 100% put, values 100B, 4 clients\nend 3s\nexpect linearizable\n"
         )
     };
-    run_checked(&(text("") + "expect region-cuts = 0"));
-    run_checked(&(text(", versions 2s") + "expect region-cuts > 0"));
+    run_checked(&(text("") + "expect region-splits = 0"));
+    run_checked(&(text(", versions 2s") + "expect region-splits > 0"));
 }
 
 #[test]
 fn replicas_stay_in_three_racks_while_they_are_spread_repaired_and_drained() {
     let session = run_checked(
-        "network latency 1ms..3ms\nshards 9 machines, 1 group, 1 region, split-load 40/s, balance apart\n\
+        "network latency 1ms..3ms\nshards 9 machines, 1 group, 1 region, split-load 40/s, balance group-per-shard\n\
          rack r1: n1 n2 n3\nrack r2: n4 n5 n6\nrack r3: n7 n8 n9\nload 200 keys\ntraffic c: 120/s, 10 clients\n\
          at 10s drain n1\nat 14s crash n4\nend 26s\nexpect linearizable\nexpect group-count > 2\nexpect replica-moves > 1\n",
     );
@@ -405,13 +405,13 @@ fn replicas_stay_in_three_racks_while_they_are_spread_repaired_and_drained() {
 
 #[test]
 fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
-    let text = "shards 3 machines, 2 groups, 2 shards, balance apart\nat 1s drain n1\n";
+    let text = "shards 3 machines, 2 groups, 2 shards, balance group-per-shard\nat 1s drain n1\n";
     let store = |session: &Session| {
-        session.views::<Process>().find_map(fact::store).expect("there is a store")
+        session.views::<Process>().find_map(fact::store).expect("scenario should have a sharded store")
     };
     let stuck = store(&run_checked(&format!("{text}end 8s\nexpect not settled\n")));
     assert!(
-        stuck.reasons.iter().any(|it| it.contains("no other machine can take it")),
+        stuck.reasons.iter().any(|it| it.contains("no replacement node is available")),
         "{stuck:?}"
     );
     let recovered = store(&run_checked(&format!("{text}at 4s join n7\nend 12s\nexpect settled\n")));
@@ -421,22 +421,22 @@ fn a_machine_that_cannot_be_drained_says_why_until_another_one_comes() {
         "{recovered:?}"
     );
     let refused = Session::open(LABS, "shards 3 machines\nat 1s drain n1\n").diagnostics();
-    assert!(refused.iter().any(|it| it.message.contains("balance apart")), "{refused:?}");
+    assert!(refused.iter().any(|it| it.message.contains("balance group-per-shard")), "{refused:?}");
 }
 
 #[test]
 fn a_machine_is_drained_when_its_replicas_are_gone_and_waits_for_no_other_group() {
     run_checked(
-        "shards 2 machines, 1 group, 1 region, 1 replica, balance apart\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
+        "shards 2 machines, 1 group, 1 region, 1 replica, balance group-per-shard\nat 2s drain n1\nat 2100ms crash n2\nend 9s\nexpect not settled",
     );
     run_checked(
-        "shards 6 machines, 2 groups, 2 shards, balance apart\nat 2s crash n4 n5\nat 3s drain n1\nend 6s\nexpect replica-moves = 1",
+        "shards 6 machines, 2 groups, 2 shards, balance group-per-shard\nat 2s crash n4 n5\nat 3s drain n1\nend 6s\nexpect replica-moves = 1",
     );
 }
 
 #[test]
 fn restores_diversity_and_avoids_drained_nodes() {
-    let store = "shards 6 machines, 1 group, 1 region, balance apart\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
+    let store = "shards 6 machines, 1 group, 1 region, balance group-per-shard\nrack r1: n1 n2\nrack r2: n3 n4\nrack r3: n5 n6\n\
                  at 2s drain n1\nat 2s drain n2\n";
     run_checked(&format!(
         "{store}at 5s undrain n2\nat 10s crash r2\nend 12s\nexpect unserved = 0\nexpect replica-moves = 2"
@@ -450,15 +450,15 @@ fn restores_diversity_and_avoids_drained_nodes() {
 fn a_reader_whose_clock_is_far_ahead_does_not_hide_later_writes() {
     run_checked(
         "shards 3 machines, 1 region, balance off, versions 3s\nskew c2 60s\nat 1s c1: put x old\nat 2s c2: get x by snapshot\n\
-         at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect true-past\nexpect linearizable",
+         at 3s c1: put x new\nat 4s c1: get x by snapshot\nend 5s\nexpect stable-snapshots\nexpect linearizable",
     );
     let refused =
         Session::open(LABS, "shards 3 machines\nat 1s c1: get x by snapshot\n").diagnostics();
-    assert!(refused.iter().any(|it| it.message.contains("needs old versions")), "{refused:?}");
+    assert!(refused.iter().any(|it| it.message.contains("require MVCC")), "{refused:?}");
 }
 
-/// Traces retain only envelope labels. These runs first differ in the bootstrap payload, which
-/// labels omit.
+/// Traces retain only envelope summaries. These runs first differ in the bootstrap payload, which
+/// summaries omit.
 #[test]
 fn a_what_if_differs_at_the_first_envelope_with_another_content() {
     let text = "shards 3 machines, 1 group, 1 shard\nend 1s\n";
@@ -476,7 +476,7 @@ fn chunk_size_recovers_after_loss() {
     for seed in 1..=8 {
         run_checked(&format!(
             "seed {seed}\nnetwork latency 20ms, loss 2%\nshards 6 machines, 2 groups, 2 shards\nload 2000 keys, values 500B\n\
-             at 3s move s0 to g2\nend 8s\nexpect settled\nexpect dark-time < 3s"
+             at 3s move s0 to g2\nend 8s\nexpect settled\nexpect shard-downtime < 3s"
         ));
     }
 }

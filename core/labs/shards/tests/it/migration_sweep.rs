@@ -15,7 +15,7 @@ network  latency 1ms..3ms
 traffic  c: 60/s, 45% get 25% put 10% cas 20% append, keys uniform of 12, 5 clients
 nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 15s
 end      25s
-at 20s   quiet c
+at 20s   stop-traffic c
 expect   linearizable
 expect   durable
 expect   one-owner
@@ -32,11 +32,11 @@ const STORES: [(&str, u64, u64); 5] = [
 ];
 
 const FAULT_MIXES: [&str; 5] = [
-    "crash blackout pause cut one-way lose duplicate reorder slow skew tear double join leave",
-    "wipe crash cut join leave",
+    "crash blackout pause partition one-way lose duplicate reorder slow skew tear replay join leave",
+    "wipe crash partition join leave",
     "mix",
-    "crash tear pause cut join leave",
-    "lose duplicate reorder double",
+    "crash tear pause partition join leave",
+    "lose duplicate reorder replay",
 ];
 
 const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
@@ -50,7 +50,7 @@ fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
     // A scenario must introduce a group before removing it.
     for group in groups + 1..=groups + 2 {
         at += rng.between(100, 1_000);
-        writeln!(text, "at {at}ms join g{group}").expect("a string takes it");
+        writeln!(text, "at {at}ms join g{group}").expect("writing to a String cannot fail");
     }
     while at < 16_000 {
         at += rng.between(20, 1_500);
@@ -61,7 +61,7 @@ fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
             1 => format!("leave g{group}"),
             _ => format!("move s{shard} to g{group}"),
         };
-        writeln!(text, "at {at}ms {command}").expect("a string takes it");
+        writeln!(text, "at {at}ms {command}").expect("writing to a String cannot fail");
         if command.starts_with("move") {
             text += &random_intervention(&mut rng, at, shard);
         }
@@ -70,7 +70,7 @@ fn random_commands(seed: u64, groups: u64, shards: u64) -> String {
     let paused = |shard: &u64| text.contains(&format!("pause-move s{shard}\n"));
     let resumed: Vec<u64> = (0..shards).filter(paused).collect();
     for shard in resumed {
-        writeln!(text, "at 17500ms resume-move s{shard}").expect("a string takes it");
+        writeln!(text, "at 17500ms resume-move s{shard}").expect("writing to a String cannot fail");
     }
     text + "at 17500ms throttle-moves off\n"
 }
@@ -112,7 +112,7 @@ fn scenario(seed: u64, extra: &str) -> String {
 
 fn run_seed(seed: u64, extra: &str) -> ([u64; 5], Vec<String>) {
     let session = run_headless(LABS, &scenario(seed, extra));
-    let names = ["shard-moves", "operations", "cancelled-moves", "verified-moves", "bad-copies"];
+    let names = ["shard-moves", "operations", "cancelled-moves", "verified-moves", "checksum-mismatches"];
     (counters(&session, names), violations(&session))
 }
 
@@ -137,8 +137,8 @@ fn finds_each_planted_bug() {
         "lose-dedup",
         "skip-configuration",
         "delete-early",
-        "early-double",
-        "cut-stream",
+        "early-dual-write-ack",
+        "early-cutover",
     ];
     for bug_name in bug_names {
         // This bug needs a lost reply just before a migration: about 1% of runs without extra loss.
@@ -146,11 +146,11 @@ fn finds_each_planted_bug() {
         let bug = format!("bug {bug_name}\n{faults}");
         let found = (1..=120).find(|seed| !run_seed(*seed, &bug).1.is_empty());
         println!("{bug_name}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 120 days"));
+        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 120 seeds"));
         assert_eq!(
             run_seed(seed, faults).1,
             Vec::<String>::new(),
-            "the day fails without {bug_name}"
+            "the scenario also fails without {bug_name}"
         );
         bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
     }
@@ -158,7 +158,7 @@ fn finds_each_planted_bug() {
 
 #[test]
 fn verification_repairs_lossy_migration() {
-    for (bug_name, strategy) in [("early-double", "dual-write"), ("cut-stream", "atomic-slot")] {
+    for (bug_name, strategy) in [("early-dual-write-ack", "dual-write"), ("early-cutover", "atomic-slot")] {
         let bug = format!("bug {bug_name}\n{FORCE_VERIFY}");
         let mut runs = (1..=120)
             .filter(|seed| scenario(*seed, "").contains(strategy))
@@ -167,7 +167,7 @@ fn verification_repairs_lossy_migration() {
             assert!(violated.is_empty(), "{bug_name}: {violated:?}");
             counts[4] > 0
         });
-        assert!(repaired.is_some(), "{bug_name} never spoiled a copy");
+        assert!(repaired.is_some(), "{bug_name} never caused a checksum mismatch");
     }
 }
 
@@ -179,27 +179,27 @@ fn the_cells_of_a_heat_map_have_the_operations_that_they_count() {
             &format!(
                 "shards 3 machines, 2 groups, {parts}, deadline 1s\nload 60 keys\n\
              at 1s traffic c: 100/s, 50% get 50% put, 8 clients\nat 2s crash n1\nat 2s crash n2\n\
-             at 4s restart n1\nat 6s quiet c\nend 8s"
+             at 4s restart n1\nat 6s stop-traffic c\nend 8s"
             ),
         );
         session.seek(session.end());
-        let view = session.views::<Process>().next().expect("there is a store");
+        let view = session.views::<Process>().next().expect("scenario should have a sharded store");
         let sum = |map: &HeatMap| {
             map.rows
                 .iter()
                 .flat_map(|row| &row.counts)
                 .fold(HeatCell::default(), |all, it| all.combine(*it))
         };
-        let whole = HeatMap::build(view, (8, 4), None).expect("there is a map");
+        let whole = HeatMap::build(view, (8, 4), None).expect("heat map should exist");
         let all = sum(&whole);
         assert!(all.failed > 10 && all.completed > 100, "{parts}: {all:?}");
         let last = whole.columns() - 1;
         let (mut zoomed, mut listed) = (HeatCell::default(), 0);
         for row in 0..whole.rows.len() {
-            let area = whole.area([0, row], [last, row]).expect("it is on the map");
+            let area = whole.area([0, row], [last, row]).expect("area should be within the map");
             assert_eq!(whole.cells(&area), [0..last + 1, row..row + 1]);
             zoomed = zoomed
-                .combine(sum(&HeatMap::build(view, (8, 4), Some(&area)).expect("there is a map")));
+                .combine(sum(&HeatMap::build(view, (8, 4), Some(&area)).expect("heat map should exist")));
             let slowest = session.explain(|past| {
                 let found = operations(past, view, &area, 3);
                 listed += found.0;

@@ -14,7 +14,7 @@ load     12 keys \"k{n2}\"
 traffic  c: 60/s, 45% get 25% put 10% cas 20% append, keys uniform of 12, 5 clients
 nemesis  MIX, every 300ms..1500ms, lasting 200ms..2s, from 1s, until 12s
 end      40s
-at 14s   quiet c
+at 14s   stop-traffic c
 expect   linearizable
 expect   durable
 expect   one-owner
@@ -29,9 +29,9 @@ const STORES: [&str; 4] = [
 ];
 
 const FAULT_MIXES: [&str; 3] = [
-    "crash blackout pause cut one-way lose duplicate reorder slow skew tear double join leave",
-    "crash tear pause cut",
-    "lose duplicate reorder double",
+    "crash blackout pause partition one-way lose duplicate reorder slow skew tear replay join leave",
+    "crash tear pause partition",
+    "lose duplicate reorder replay",
 ];
 
 const STRATEGIES: [&str; 5] = ["stop-copy", "catch-up", "on-demand", "dual-write", "atomic-slot"];
@@ -48,7 +48,7 @@ fn random_commands(seed: u64) -> String {
             5 => format!("cancel-move s{shard}"),
             _ => format!("move s{shard} to g{group}"),
         };
-        writeln!(text, "at {at}ms {command}").expect("a string takes it");
+        writeln!(text, "at {at}ms {command}").expect("writing to a String cannot fail");
     }
     text
 }
@@ -72,8 +72,8 @@ fn run_seed(seed: u64, extra: &str) -> ([u64; 4], Vec<String>) {
 fn run_scenario(text: &str) -> ([u64; 4], Vec<String>) {
     let session = run_headless(LABS, text);
     let mut violated = violations(&session);
-    violated.extend((counters(&session, ["bad-copies"]) != [0]).then(|| "a copy differed".into()));
-    (counters(&session, ["region-cuts", "region-joins", "shard-moves", "operations"]), violated)
+    violated.extend((counters(&session, ["checksum-mismatches"]) != [0]).then(|| "migration checksum mismatch".into()));
+    (counters(&session, ["region-splits", "region-merges", "shard-moves", "operations"]), violated)
 }
 
 #[test]
@@ -87,12 +87,12 @@ fn splits_and_merges_lose_no_data() {
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn finds_each_region_bug() {
-    for bug_name in ["split-forgets", "stale-route"] {
+    for bug_name in ["split-loses-dedup", "stale-route"] {
         let bug = format!("bug {bug_name}\n");
         // Lower seeds find only one of the bugs.
         let found = (30..=90).find(|seed| !run_seed(*seed, &bug).1.is_empty());
         println!("{bug_name}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 days"));
+        let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
         bugs::assert_shrinks_when_soaking(LABS, &scenario(seed, &bug));
     }
 }
@@ -107,7 +107,7 @@ pub(crate) fn mvcc_scenario(seed: u64, extra: &str) -> String {
     );
     let text =
         scenario(seed, extra).replace(", moves", &options).replace("45% get", "30% get 15% scan");
-    text.replace("linearizable", "true-past").replace("500B", "3kB")
+    text.replace("linearizable", "stable-snapshots").replace("500B", "3kB")
         + "skew n1 -400ms\nskew c1 300ms\n"
 }
 
@@ -120,17 +120,17 @@ fn snapshots_are_consistent() {
 #[test]
 #[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
 fn finds_each_mvcc_bug() {
-    for bug_name in ["lose-versions", "forget-reads", "split-unseals"] {
+    for bug_name in ["lose-versions", "lose-read-timestamps", "split-loses-read-timestamps"] {
         let text = |seed| mvcc_scenario(seed, &format!("bug {bug_name}\n"));
         let found = (1..=60)
-            .find(|seed| run_scenario(&text(*seed)).1.iter().any(|it| it.contains("true-past")));
+            .find(|seed| run_scenario(&text(*seed)).1.iter().any(|it| it.contains("stable-snapshots")));
         println!("{bug_name}: found with seed {found:?}");
-        let seed = found.unwrap_or_else(|| panic!("{bug_name} was not found in 60 days"));
+        let seed = found.unwrap_or_else(|| panic!("no seed exposed {bug_name}"));
         bugs::assert_shrinks_when_soaking(LABS, &text(seed));
     }
 }
 
-/// Half of a region comes back to its old owner, which may not have deleted the whole by then.
+/// Half of a migrated region returns to the source, which may not have deleted its old copy yet.
 const RETURNING_HALF: &str = "\
 network  latency 1ms..3ms
 shards   6 machines, 2 groups, 1 region, balance off, poll 20ms, timeout 100ms
@@ -141,7 +141,7 @@ at 1s    move \"k00\" to g2
 at 1001ms split \"k05\"
 at 1002ms move \"k05\" to g1
 at 1600ms lose 0%
-at 3s    quiet c
+at 3s    stop-traffic c
 end      8s
 expect   linearizable
 expect   durable
@@ -189,9 +189,9 @@ fn leader_and_replica_moves_lose_no_data() {
     for seed in seeds {
         let (store, copies) = GROUP_PER_SHARD[seed as usize % GROUP_PER_SHARD.len()];
         let mixes = [
-            "crash tear pause cut join",
+            "crash tear pause partition join",
             FAULT_MIXES[2],
-            if copies > 1 { "wipe crash cut" } else { "crash" },
+            if copies > 1 { "wipe crash partition" } else { "crash" },
         ];
         let scenario =
             TEMPLATE.replace("MIX", mixes[seed as usize / GROUP_PER_SHARD.len() % mixes.len()]);
@@ -205,7 +205,7 @@ fn leader_and_replica_moves_lose_no_data() {
         let drain =
             ["", "at 5s drain n1\n", "at 3s drain n2\nat 9s undrain n2\n", ""][seed as usize % 4];
         let text =
-            format!("seed {seed}\n{store}, balance apart, moves {strategy}\n{scenario}{drain}");
+            format!("seed {seed}\n{store}, balance group-per-shard, moves {strategy}\n{scenario}{drain}");
         let mut session = run(LABS, &text);
         let violated =
             session.verdicts().into_iter().find(|it| it.holds != Some(true) && !it.is_untested());
@@ -217,7 +217,7 @@ fn leader_and_replica_moves_lose_no_data() {
         // Every member group ends with one shard and no surplus replica.
         session.seek(session.end());
         let fact =
-            session.views::<Process>().next().and_then(fact::store).expect("there is a store");
+            session.views::<Process>().next().and_then(fact::store).expect("scenario should have a sharded store");
         for group in fact.groups.iter().filter(|it| it.is_member) {
             let all = fact.machines.iter().flat_map(|it| &it.replicas);
             let actual = all.filter(|it| it.group == group.name).count();

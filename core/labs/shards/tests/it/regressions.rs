@@ -25,7 +25,7 @@ fn count(session: &Session, kind: &str) -> usize {
 #[test]
 fn a_group_does_not_come_back_on_machines_that_are_off() {
     run_checked(&[
-        "shards 6 machines, 2 groups, 1 region, split-load 40/s, balance apart",
+        "shards 6 machines, 2 groups, 1 region, split-load 40/s, balance group-per-shard",
         "at 4s crash n4 n5 n6",
         &format!("at 5s {CLIENTS}"),
         "end 20s",
@@ -37,7 +37,7 @@ fn a_group_does_not_come_back_on_machines_that_are_off() {
 #[test]
 fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts() {
     let session = run_checked(&[
-        "shards 4 machines, 1 group, 1 shard, balance apart",
+        "shards 4 machines, 1 group, 1 shard, balance group-per-shard",
         CLIENTS,
         "at 1s crash n1",
         // The original replica set would lose its quorum here.
@@ -49,12 +49,12 @@ fn replicas_leave_a_machine_that_stays_off_and_are_not_made_again_when_it_starts
         "expect replica-moves = 1",
         "expect failed = 0",
     ]);
-    assert_eq!(count(&session, "retired"), 1);
+    assert_eq!(count(&session, "replica-removed"), 1);
 }
 
 #[test]
 fn a_steady_load_moves_little_and_a_hand_over_that_fails_is_not_tried_all_the_time() {
-    let store = "shards 5 machines, 7 groups, 7 shards, balance apart";
+    let store = "shards 5 machines, 7 groups, 7 shards, balance group-per-shard";
     run_checked(&[
         store,
         CLIENTS,
@@ -62,9 +62,9 @@ fn a_steady_load_moves_little_and_a_hand_over_that_fails_is_not_tried_all_the_ti
         "expect leader-moves <= 3",
         "expect replica-moves <= 2",
     ]);
-    let store = "shards 3 machines, 3 groups, 3 shards, balance apart";
-    let session = run_checked(&[store, CLIENTS, "at 1s cut n1 | n2", "end 30s"]);
-    assert!(count(&session, "hands-over") <= 4);
+    let store = "shards 3 machines, 3 groups, 3 shards, balance group-per-shard";
+    let session = run_checked(&[store, CLIENTS, "at 1s partition n1 | n2", "end 30s"]);
+    assert!(count(&session, "leader-transfer") <= 4);
 }
 
 #[test]
@@ -80,10 +80,10 @@ fn a_breaker_opens_for_a_scan_on_its_way_and_for_a_group_without_a_majority() {
     run_checked(&[
         &format!("shards 6 machines, 2 groups, 2 shards, {timeouts}"),
         CLIENTS,
-        "at 2s cut n1 | n2",
-        "at 2s cut n1 | n3",
-        "at 2s cut n2 | n3",
+        "at 2s partition n1 | n2",
+        "at 2s partition n1 | n3",
+        "at 2s partition n2 | n3",
         "end 12s",
-        "expect hit-indirectly < 5%",
+        "expect affected-indirectly < 5%",
     ]);
 }

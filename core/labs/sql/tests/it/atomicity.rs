@@ -1,6 +1,7 @@
-//! A SQL transaction commits completely or not at all, despite gateway crashes and statement timeouts.
+//! SQL transactions stay atomic despite gateway crashes and statement timeouts.
 //!
-//! The `right-answers` checker replays the gateway's own decisions, so these tests also assert balances directly.
+//! The result checker replays the gateway's own decisions, so these tests also assert balances
+//! directly.
 
 use std::fmt::Write as _;
 
@@ -24,7 +25,7 @@ const TIMEOUT: &str = "timeout";
 const ABORTED: &str =
     "current transaction is aborted, commands ignored until end of transaction block";
 
-/// Holds the lock on account 1 from 1 s to 5 s. Statements queued behind a waiting one time out after 1 s.
+/// Locks account 1 from 1 s to 5 s. Statements queued behind a lock waiter time out after 1 s.
 const LOCK: &str = r#"at 1s ann: run "begin; select v from a where id = 1 for update"
     at 5s ann: run "commit""#;
 
@@ -46,7 +47,7 @@ impl Bank {
             {events}
             at 20s auditor: run "select v from a order by id"
             end 21s
-            expect right-answers"#
+            expect correct-results"#
         );
         // An indented line would continue the previous one.
         let scenario = scenario.lines().map(str::trim).collect::<Vec<_>>().join("\n");
@@ -256,13 +257,14 @@ fn a_block_resumed_from_a_savepoint_is_lost_in_a_restart() {
 
 #[test]
 fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
-    // The prepare round's retransmission timer fires at 5.25 s, while the decision is being written. Only n1 is reachable.
+    // The prepare round's retransmission timer fires at 5.25 s, while the decision is being
+    // written. Only n1 is reachable.
     Bank::run(&format!(
         r#"disk sync 200ms
         network latency 1ms
         at 3s bob: run "begin; {DEBIT}; {CREDIT}"
         at 5s bob: run "commit"
-        at 5240ms cut n2 | gateway
+        at 5240ms partition n2 | gateway
         at 5300ms crash gateway
         at 6s heal
         at 6s restart gateway"#
@@ -270,7 +272,7 @@ fn a_commit_decision_is_not_retransmitted_before_it_is_durable() {
     .assert(UNCHANGED, &["BEGIN", "UPDATE 1", "UPDATE 1"]);
 }
 
-/// Three clients send transfers, split into requests at random, while the gateway crashes repeatedly.
+/// Three clients send transfers, split randomly into requests, while the gateway keeps crashing.
 fn random_transfers(seed: u64) -> String {
     let mut rng = Rng::derive(seed, 0);
     let sync = rng.between(1, 40);

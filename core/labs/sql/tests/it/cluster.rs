@@ -26,7 +26,7 @@ pub(crate) fn completed(session: &Session) -> Vec<CompletedStatement> {
 }
 
 fn cluster_view(session: &Session) -> SqlClusterView {
-    view_model::cluster(session, 0).expect("there is a gateway")
+    view_model::cluster(session, 0).expect("a SQL cluster")
 }
 
 const TABLES: &str = "create table users (id int primary key, name text, country text);\
@@ -66,18 +66,18 @@ fn the_simulated_cluster_answers_as_the_native_one() {
         for query in QUERIES {
             let _ = writeln!(text, "ann: run \"{query}\"");
         }
-        let session = run_to_end(LABS, &format!("{text}end 30s\nexpect right-answers\n"));
+        let session = run_to_end(LABS, &format!("{text}end 30s\nexpect correct-results\n"));
         let mut native = Cluster::new(Settings { shards, ..Settings::default() });
-        native.run(TABLES).expect("there are tables");
+        native.run(TABLES).expect("setup should succeed");
         let history = completed(&session);
         let history = &history[history.len() - QUERIES.len()..];
-        for (query, history) in QUERIES.into_iter().zip(history) {
-            assert_eq!(&*history.outcome.text, query);
-            match (&history.outcome.result, native.run(query)) {
+        for (query, statement) in QUERIES.into_iter().zip(history) {
+            assert_eq!(&*statement.outcome.text, query);
+            match (&statement.outcome.result, native.run(query)) {
                 (StatementResult::Done(reply), Ok(expected)) => {
                     let expected = expected.last().expect("a reply");
                     assert_eq!(reply, expected, "{shards} shards: {query}");
-                    let cost = &history.outcome.cost;
+                    let cost = &statement.outcome.cost;
                     let counted = cost.sum(|share| u64::from(share.messages));
                     assert_eq!(counted, expected.traffic.messages, "{shards} shards: {query}");
                     assert_eq!(cost.sum(|share| share.bytes), expected.traffic.bytes, "{query}");
@@ -86,7 +86,7 @@ fn the_simulated_cluster_answers_as_the_native_one() {
                     assert_eq!(*error, expected, "{query}");
                 }
                 (result, expected) => {
-                    panic!("{shards} shards: {query}: {result:?}, not {expected:?}")
+                    panic!("{shards} shards: {query}: expected {expected:?}, found {result:?}")
                 }
             }
         }
@@ -101,16 +101,16 @@ fn the_simulated_cluster_answers_as_the_native_one() {
 fn sql_errors_have_scenario_spans() {
     for (line, marked, message) in [
         ("ann: run \"select 1 frm t\"", "t", "the end of the statement"),
-        ("ann: run \"slect 1\"", "slect", "did you mean SELECT?"),
+        ("ann: run \"slect 1\"", "slect", "did you mean \"SELECT\"?"),
         ("ann: run \"select 1\" \"from where\"", "where", ""),
         ("ann: run \"select (1\"", "1", ""),
-        ("ann: run \"\"", "\"\"", "no statement"),
+        ("ann: run \"\"", "\"\"", "expected a SQL statement"),
         ("ann: run 5", "5", ""),
-        ("ann: run", "run", "missing"),
+        ("ann: run", "run", "found end of line"),
     ] {
         let text = format!("sql 2 shards\n{line}\nend 1s\n");
         let problems = Session::open(LABS, &text).diagnostics();
-        let error = problems.first().unwrap_or_else(|| panic!("{line} is wrong"));
+        let error = problems.first().unwrap_or_else(|| panic!("expected a diagnostic for `{line}`"));
         let span = &text[error.start as usize..error.end as usize];
         assert_eq!(span, marked, "{line}: {}", error.message);
         assert!(error.message.contains(message), "{line}: {}", error.message);
@@ -126,7 +126,7 @@ fn view_reports_shard_and_stage_costs() {
     let session = run_to_end(LABS, text);
     let history = completed(&session);
     let shown: Vec<StatementView> = history.iter().skip(2).map(StatementView::new).collect();
-    let [all, refused, one] = shown.as_slice() else { panic!("three statements: {shown:?}") };
+    let [all, refused, one] = shown.as_slice() else { panic!("expected three statements, found {shown:?}") };
 
     assert_eq!((all.status, all.rows), (CompletionStatus::Answered, 60));
     assert_eq!(history[2].cells(0), ["101", "NULL"]);
@@ -143,15 +143,15 @@ fn view_reports_shard_and_stage_costs() {
     let slowest: Vec<&str> =
         all.shards.iter().filter(|it| it.is_slowest).map(|it| it.name.as_str()).collect();
     assert_eq!(slowest, ["n3"]);
-    let gathered = all.plan.iter().find_map(|line| line.cost).expect("rows were gathered");
-    assert_eq!((gathered.rows, gathered.rows), (240, all.transferred.0), "sixty of each shard");
+    let gathered = all.plan.iter().find_map(|line| line.cost).expect("a gather stage");
+    assert_eq!((gathered.rows, gathered.rows), (240, all.transferred.0), "expected 60 rows per shard");
     let read: u64 = all.shards.iter().filter_map(|it| it.cost).map(|it| it.rows_scanned).sum();
     assert_eq!(read, 4_000);
 
     assert_eq!(refused.status, CompletionStatus::Refused);
     assert!(refused.message.contains("line 1: select m from t"), "{}", refused.message);
     assert_eq!(one.shards.iter().filter(|it| it.cost.is_some()).count(), 1);
-    assert!(one.shards.iter().all(|it| !it.is_slowest), "who is alone is not the slowest");
+    assert!(one.shards.iter().all(|it| !it.is_slowest), "a single shard is not marked as slowest");
 }
 
 #[test]
@@ -178,41 +178,41 @@ fn summaries(session: &Session) -> Vec<String> {
 fn writes_are_atomic_across_crashes() {
     let text = "sql 3 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 5ms\n\
         at 1s ann: run \"create table t (id int, n int); insert into t select i, 0 from generate_series(1, 300) as i\"\n\
-        at 2s ann: run \"update t set n = 1\"\nat AT crash WHO\n\
-        at 2100ms bob: run \"select sum(n) from t\"\nat 3s restart WHO\nat 4s bob: run \"select sum(n) from t\"\n\
-        end 5s\nexpect right-answers\n";
+        at 2s ann: run \"update t set n = 1\"\nat CRASH_TIME crash NODE\n\
+        at 2100ms bob: run \"select sum(n) from t\"\nat 3s restart NODE\nat 4s bob: run \"select sum(n) from t\"\n\
+        end 5s\nexpect correct-results\n";
     let (mut pending, mut applied, mut not_applied) = (0, 0, 0);
     for node in ["n2", "gateway"] {
-        for at in (0..30).map(|at| 2_000_000 + at * 997) {
-            let text = text.replace("AT", &format!("{at}us")).replace("WHO", node);
+        for at in (0..30).map(|step| 2_000_000 + step * 997) {
+            let text = text.replace("CRASH_TIME", &format!("{at}us")).replace("NODE", node);
             let session = run_to_end(LABS, &text);
             let lines = summaries(&session);
-            pending += usize::from(lines.iter().any(|it| it.contains("still open")));
+            pending += usize::from(lines.iter().any(|it| it.contains("write pending")));
             assert!(
                 session.verdicts().iter().all(|it| it.holds == Some(true)),
                 "{node} at {at}: {lines:?}"
             );
-            let last = completed(&session).pop().expect("it is answered");
+            let last = completed(&session).pop().expect("a completed statement");
             let StatementResult::Done(reply) = &last.outcome.result else {
                 panic!("{node} at {at}: {lines:?}")
             };
             match reply.rows[0][0] {
                 shardlab_sql::Value::Integer(300) => applied += 1,
                 shardlab_sql::Value::Integer(0) => not_applied += 1,
-                ref other => panic!("{node} at {at}: half a change is there: {other:?}"),
+                ref other => panic!("{node} at {at}: update was partially applied: {other:?}"),
             }
         }
     }
     assert!(
         pending > 3 && applied > 10 && not_applied > 3,
-        "{pending} open, {applied} whole, {not_applied} not done"
+        "{pending} pending, {applied} applied, {not_applied} not applied"
     );
 }
 
 /// A continuous workload under random faults.
 const FAULT_SCENARIO: &str = "\
 network  latency 1ms..3ms
-sql      SHAPE, timeout 150ms, row 1us
+sql      TOPOLOGY, timeout 150ms, row 1us
 at 100ms ann: run \"create table a (id int primary key, k int, n int) shard by hash (k); create table b (id int, k int)\"
 at 200ms ann: run \"insert into a select i, i % 20, 0 from generate_series(1, 200) as i; insert into b select i, i % 20 from generate_series(1, 100) as i\"
 every 70ms  from 500ms until 9s  ann: run \"update a set n = n + 1 where k < 12\"
@@ -222,11 +222,11 @@ every 230ms from 500ms until 9s  cyd: run \"insert into a (k, n) values (5, 5), 
 every 30ms  from 500ms until 11s dan: run \"select count(*), sum(n), sum(k) from a\"
 every 40ms  from 500ms until 11s eve: run \"select sum(n) from a where k = 5\"
 every 90ms  from 500ms until 11s eve: run \"select count(*) from a join b on a.k = b.k\"
-nemesis  MIX, every 200ms..900ms, lasting 50ms..800ms, from 1s, until 9s
+nemesis  FAULTS, every 200ms..900ms, lasting 50ms..800ms, from 1s, until 9s
 at 12s   eve: run \"select count(*) from a\"
 end      13s
-expect   right-answers
-expect   unanswered(eve) >= 0
+expect   correct-results
+expect   statement-timeouts(eve) >= 0
 ";
 
 #[test]
@@ -234,9 +234,9 @@ fn results_are_correct_under_faults() {
     let seeds = scale::seeds(4, 1..=24);
     let runs = seeds.len() as u64;
     let mixes = [
-        "crash pause cut lose duplicate reorder slow tear",
+        "crash pause partition lose duplicate reorder slow tear",
         "crash",
-        "cut one-way lose",
+        "partition one-way lose",
         "duplicate reorder slow crash",
     ];
     let topologies =
@@ -247,7 +247,7 @@ fn results_are_correct_under_faults() {
         let mix = mixes[(seed % mixes.len() as u64) as usize];
         let text = format!(
             "seed {seed}\n{}",
-            FAULT_SCENARIO.replace("MIX", mix).replace("SHAPE", topology)
+            FAULT_SCENARIO.replace("FAULTS", mix).replace("TOPOLOGY", topology)
         );
         let session = run_to_end(LABS, &text);
         let failures: Vec<_> =
@@ -264,9 +264,9 @@ fn results_are_correct_under_faults() {
     }
     assert!(
         scale::is_replay() || answered > 300 * runs && timed_out > 10 * runs,
-        "{answered} answered, {timed_out} not"
+        "{answered} completed, {timed_out} timed out"
     );
-    println!("{runs} days: {answered} statements answered, {timed_out} of one person not");
+    println!("{runs} runs: {answered} statements completed, {timed_out} of Eve's timed out");
 }
 
 /// Additional workload that uses and rebuilds global indexes.
@@ -283,8 +283,8 @@ fn global_indexes_and_resharding_survive_faults() {
     for seed in scale::seeds(2, 1..=2) {
         let topology = ["4 shards", "3 shards, 2 replicas"][seed as usize % 2];
         let scenario = FAULT_SCENARIO
-            .replace("MIX", "crash pause cut lose duplicate reorder slow")
-            .replace("SHAPE", topology);
+            .replace("FAULTS", "crash pause partition lose duplicate reorder slow")
+            .replace("TOPOLOGY", topology);
         let crashes =
             format!("at {}ms crash gateway\nat 1200ms restart gateway\n", 1_000 + seed * 7 % 60);
         let text = format!("seed {seed}\n{scenario}{RESHARDING}{crashes}");
@@ -333,7 +333,7 @@ fn concurrent_updates_follow_the_isolation_level() {
                 ann: run \"update accounts set balance = balance + 10 where id = 1\"\n\
                 bob: run \"update accounts set balance = balance + 10 where id = 1\"\n\
                 ann: run \"commit\"\nbob: run \"commit\"\ncarl: run \"select balance from accounts where id = 1\"\n\
-                end 20s\nexpect right-answers\n"
+                end 20s\nexpect correct-results\n"
                 ),
             );
             let end = if bob == "UPDATE 1" { "COMMIT" } else { "ROLLBACK" };
@@ -357,7 +357,7 @@ fn shard_failure_before_prepare_aborts() {
             &format!(
                 "sql 4 shards, timeout 300ms\n{ACCOUNTS}\
             at 2s ann: run \"begin\"\nat 3s ann: run \"update accounts set balance = balance - id\"\n{faults}\n\
-            at 4s ann: run \"commit\"\nat {from} bob: run \"select sum(balance) from accounts\"\nend 20s\nexpect right-answers\n"
+            at 4s ann: run \"commit\"\nat {from} bob: run \"select sum(balance) from accounts\"\nend 20s\nexpect correct-results\n"
             ),
         )
     };
@@ -369,9 +369,9 @@ fn shard_failure_before_prepare_aborts() {
     assert!(ann[4].contains("was restarted"), "{ann:?}");
     assert_eq!(client_results(&session, "bob"), ["400"]);
     // The partitioned shard never votes, so the transaction aborts.
-    let session = transfer("at 3.5s cut n1 | gateway\nat 5s heal", "6s");
+    let session = transfer("at 3.5s partition n1 | gateway\nat 5s heal", "6s");
     let ann = client_results(&session, "ann");
-    assert!(ann[4].starts_with("Silent"), "{ann:?}");
+    assert!(ann[4].starts_with("TimedOut"), "{ann:?}");
     assert_eq!(client_results(&session, "bob"), ["400"]);
 }
 
@@ -388,7 +388,7 @@ fn write_lost_on_one_replica_aborts() {
                 at 2s ann: run \"begin\"\nat 2.5s ann: run \"update accounts set balance = 500 where id = 1\"\n\
                 at {faults} crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"{then}\"\nat 4s ann: run \"commit\"\n\
                 at 5s bob: run \"select sum(balance) from accounts\"\nat 6s bob: run \"select sum(balance) from accounts\"\n\
-                end 8s\nexpect right-answers\n"
+                end 8s\nexpect correct-results\n"
                 ),
             );
             let ann = client_results(&session, "ann");
@@ -407,13 +407,13 @@ fn unique_key_waiter_does_not_poll() {
                 "sql 2 shards, timeout 300ms\nnetwork latency 1ms\n{ACCOUNTS}\
             at 2s ann: run \"begin\"\nat 2.1s ann: run \"insert into accounts values (5, 0)\"\n\
             at 2.2s bob: run \"insert into accounts values (5, 1)\"\nat {until} ann: run \"commit\"\n\
-            end 9s\nexpect right-answers\nexpect questions(bob) < 20\n"
+            end 9s\nexpect correct-results\nexpect shard-reads(bob) < 20\n"
             ),
         );
         let verdicts = session.verdicts();
         assert!(verdicts.iter().all(|it| it.holds == Some(true)), "{until}: {verdicts:?}");
         let bob = client_results(&session, "bob");
-        assert!(bob[0].contains("already"), "{until}: {bob:?}");
+        assert!(bob[0].contains("duplicate key"), "{until}: {bob:?}");
         session.events(0, u32::MAX).len()
     };
     // A longer wait causes no extra events.
@@ -430,7 +430,7 @@ fn snapshot_survives_shard_but_not_gateway_restart() {
             at 2s ann: run \"begin isolation level repeatable read\"\nat 2.2s ann: run \"select sum(balance) from accounts\"\n\
             at 2.5s bob: run \"update accounts set balance = balance + 1\"\n\
             at 2.6s crash {node}\nat 2.7s restart {node}\nat 3s ann: run \"select sum(balance) from accounts\"\n\
-            at 4s carl: run \"select sum(balance) from accounts\"\nend 8s\nexpect right-answers\n"
+            at 4s carl: run \"select sum(balance) from accounts\"\nend 8s\nexpect correct-results\n"
             ),
         );
         let ann = client_results(&session, "ann");
@@ -445,32 +445,32 @@ fn snapshot_survives_shard_but_not_gateway_restart() {
 /// Cross-shard transfers under faults. Each starts with ROLLBACK to clear a failed block.
 const TRANSFERS: &str = "\
 network  latency 1ms..3ms
-sql      SHAPE, timeout 150ms, row 1us
+sql      TOPOLOGY, timeout 150ms, row 1us
 at 100ms ann: run \"create table a (id int primary key, n int); insert into a select i, 100 from generate_series(1, 12) as i\"
 every 90ms  from 500ms until 9s ann: run \"rollback; begin; update a set n = n - 1 where id = 1; update a set n = n + 1 where id = 2; commit\"
 every 110ms from 500ms until 9s bob: run \"rollback; begin isolation level repeatable read; update a set n = n - 2 where id = 2; update a set n = n + 2 where id = 1; commit\"
 every 130ms from 500ms until 9s cyd: run \"rollback; begin isolation level serializable; select sum(n) from a; update a set n = n - 3 where id = 3; update a set n = n + 3 where id = 1; commit\"
 every 170ms from 500ms until 9s eve: run \"update a set n = n + 1 where id in (4, 9)\"
 every 50ms  from 500ms until 9s dan: run \"select sum(n) from a where id < 4\"
-nemesis  MIX, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s
+nemesis  FAULTS, every 200ms..900ms, lasting 50ms..500ms, from 1s, until 9s
 at 12s   ann: run \"rollback\"
 at 12s   bob: run \"rollback\"
 at 12s   cyd: run \"rollback\"
 at 13s   dan: run \"select sum(n) from a where id < 4\"
 end      14s
-expect   right-answers
-expect   answer(dan) = 300
+expect   correct-results
+expect   result(dan) = 300
 ";
 
 #[test]
 fn transfers_are_atomic_under_faults() {
     let seeds = scale::seeds(8, 1..=12);
-    let mixes = ["crash", "cut lose duplicate reorder", "crash pause cut slow", "slow"];
+    let mixes = ["crash", "partition lose duplicate reorder", "crash pause partition slow", "slow"];
     let topologies = ["4 shards", "3 shards, 2 replicas"];
     for seed in seeds {
         let topology = topologies[(seed % 2) as usize];
         let mix = mixes[(seed / 2 % 4) as usize];
-        let text = TRANSFERS.replace("MIX", mix).replace("SHAPE", topology);
+        let text = TRANSFERS.replace("FAULTS", mix).replace("TOPOLOGY", topology);
         let text = format!("seed {seed}\n{text}");
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
@@ -481,7 +481,7 @@ fn transfers_are_atomic_under_faults() {
 /// Generates a scenario of random concurrent transactions under random faults.
 fn random_sessions(seed: u64, prepares: bool) -> String {
     let mut rng = Rng::derive(seed, 21);
-    let mixes = ["slow", "crash", "cut lose duplicate reorder", "crash pause cut slow"];
+    let mixes = ["slow", "crash", "partition lose duplicate reorder", "crash pause partition slow"];
     let topologies = ["4 shards", "3 shards, 2 replicas", "1 shards, 2 replicas", "2 shards"];
     let (mix, topology) = (mixes[rng.below(4) as usize], topologies[rng.below(4) as usize]);
     let has_foreign_keys = rng.bernoulli(500_000);
@@ -533,7 +533,7 @@ fn random_sessions(seed: u64, prepares: bool) -> String {
         text += "every 310ms from 1s until 12s eve: run \"commit prepared 'p0'\"\n\
             every 430ms from 1s until 12s fay: run \"rollback prepared 'p1'\"\n";
     }
-    text + "at 13s dan: run \"select * from test\"\nend 14s\nexpect right-answers\n"
+    text + "at 13s dan: run \"select * from test\"\nend 14s\nexpect correct-results\n"
 }
 
 #[test]
@@ -546,7 +546,7 @@ fn random_sessions_are_correct_under_faults() {
         let session = run_to_end(LABS, &text);
         let verdicts = session.verdicts();
         let last = client_results(&session, "dan");
-        let is_answered = last.len() == 1 && !last[0].contains("Silent");
+        let is_answered = last.len() == 1 && !last[0].contains("TimedOut");
         if !is_answered || verdicts.iter().any(|it| it.holds != Some(true)) {
             failures.push(format!("{text}\n{last:?}\n{verdicts:?}"));
         }
@@ -607,7 +607,7 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
     let try_statement = |client, text| {
         ROWS_PROCESSED.set(0);
         let session = if client == "bob" { &before } else { &session };
-        let view = session.views::<Process>().next().expect("there is a gateway");
+        let view = session.views::<Process>().next().expect("a SQL cluster");
         BUDGET.begin();
         let result = run_on_copy(view, (client, text), &BUDGET);
         assert_eq!(BUDGET.end(), ROWS_PROCESSED.get() > budget::ROW_THRESHOLD, "{text}");
@@ -617,7 +617,7 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
     // Each row appears once, even if its node is down, and sessions see their own writes.
     assert_eq!(summary("ann", "select count(*) from t").as_deref(), Some("600"));
     assert_eq!(summary("bob", "select count(*) from t").as_deref(), Some("100"));
-    assert_eq!(summary("ann", "delete from t where id = 200"), None, "it would wait for bob");
+    assert_eq!(summary("ann", "delete from t where id = 200"), None, "should block on Bob's lock");
     assert_eq!(
         summary("new", "insert into t values (0); select min(id) from t").as_deref(),
         Some("0")
@@ -625,11 +625,11 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
     assert_eq!(
         summary("new", "select min(id) from t").as_deref(),
         Some("1"),
-        "the run has changed"
+        "a dry run must not modify the cluster"
     );
     let (count, rows) = try_statement("ann", "select count(*) from t a, t b where a.id <> b.id");
     assert_eq!(count.as_deref(), Some("359400"));
-    assert!((200_000..600_000).contains(&rows), "{rows} rows were told of");
+    assert!((200_000..600_000).contains(&rows), "{rows} rows reported");
     // Expensive on the shards, at the gateway, and across many rounds.
     for endless in [
         "select count(*) from t a, t b, t c where a.id <> b.id + c.id and c.id < 300",
@@ -639,10 +639,10 @@ fn dry_run_reports_progress_and_can_be_cancelled() {
         let (message, rows) = try_statement("ann", endless);
         assert_eq!(
             message.as_deref(),
-            Some("stopped: nobody waits for this any more"),
+            Some("canceling statement due to user request (SQLSTATE 57014)"),
             "{endless}"
         );
-        assert!(rows < budget::ROW_THRESHOLD + 500_000, "{endless} went on for {rows} rows");
+        assert!(rows < budget::ROW_THRESHOLD + 500_000, "{endless} was cancelled only after {rows} rows");
     }
 }
 
@@ -653,7 +653,7 @@ fn statement_at_end_of_run_warns() {
             .diagnostics()
     };
     assert!(
-        matches!(&diagnostics("1s")[..], [it] if it.is_warning && it.message.contains("no answer will come"))
+        matches!(&diagnostics("1s")[..], [it] if it.is_warning && it.message.contains("before this step can complete"))
     );
     assert_eq!(diagnostics("2s"), []);
 }

@@ -21,7 +21,7 @@ fn test_budget() -> &'static ExecutionBudget {
     })))
 }
 
-const TABLE: &str = "sql 2 shards\nend 3s\nexpect right-answers\n\
+const TABLE: &str = "sql 2 shards\nend 3s\nexpect correct-results\n\
     at 100ms ann: run \"create table t as select i from generate_series(1, 2200) i\"\n";
 const SERIES: &str = "select count(*) from generate_series(1, 2500000)";
 
@@ -36,7 +36,7 @@ fn compute_all(session: &mut Session) -> u32 {
             return max_rows;
         }
     }
-    panic!("it never comes to rest");
+    panic!("the session neither finished nor halted");
 }
 
 #[test]
@@ -60,7 +60,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         let mut session = Session::open_with_budget(LABS, &text, test_budget());
         session.seek(Time(2_500_000));
         assert!(compute_all(&mut session) < 2 * ROW_THRESHOLD, "{line}");
-        let halt = session.halted().unwrap_or_else(|| panic!("it does not halt: {line}"));
+        let halt = session.halted().unwrap_or_else(|| panic!("expected a halt: {line}"));
         assert_eq!(session.startup_progress().is_some(), line.starts_with("when"), "{line}");
         assert!(halt.0 >= from && session.is_at_halt() && !session.is_complete(), "{line}");
         // No navigation passes the halt or exposes the interrupted event.
@@ -78,7 +78,7 @@ fn run_halts_before_expensive_event_and_resumes_identically() {
         session.seek(Time(2_500_000));
         session.lift_time_limit();
         compute_all(&mut session);
-        assert_eq!(session.now(), Time(2_500_000), "it goes where it was wanted: {line}");
+        assert_eq!(session.now(), Time(2_500_000), "the pending seek should complete: {line}");
         assert_eq!((session.halted(), session.hash()), (None, uninterrupted.hash()), "{line}");
         assert_eq!(session.verdicts(), uninterrupted.verdicts(), "{line}");
     }

@@ -1,5 +1,5 @@
-//! A shard is partitioned, slow or down during each kind of plan. The statement must end in time,
-//! name the shard and lose nothing.
+//! A shard is partitioned, slow or down during each kind of plan. The statement must finish within
+//! its timeout and report the unresponsive shard, and no data may be lost.
 
 use shardlab_base::Duration;
 use shardlab_lab_sql::message::{StatementOutcome, StatementResult};
@@ -20,29 +20,29 @@ const NON_COLOCATED_JOIN: &str = "select o.id, c from o join u on o.n = u.id";
 const PLAN_CASES: [(&str, &str, &str); 23] = [
     ("", "select * from u where id = 7", "(1 of 3)"),
     ("", "select * from o", "(3 of 3)"),
-    ("", "select n, avg(id) from o group by n", "a part on each shard"),
-    ("", "select count(distinct n) from o", "each row once"),
-    ("", "select id from o order by id limit 3", "sort the first 3"),
-    ("", "select rank() over (partition by u order by id) from o", "no partition lies on two"),
-    ("", "select n from o join u on o.u = u.id", "join on each shard"),
+    ("", "select n, avg(id) from o group by n", "Partial HashAggregate"),
+    ("", "select count(distinct n) from o", "Unique"),
+    ("", "select id from o order by id limit 3", "Top-3 Sort"),
+    ("", "select rank() over (partition by u order by id) from o", "WindowAgg (pushed down"),
+    ("", "select n from o join u on o.u = u.id", "Join on each shard"),
     ("", "select id from u join r using (c)", "REFERENCE"),
-    ("", "select * from o where id in (4, 5, 6)", "global index"),
-    ("", "select id from u where c > (select min(n) from o)", "once, before the rest"),
-    ("", "select (select count(*) from o where n = c) from u", "for each such row"),
+    ("", "select * from o where id in (4, 5, 6)", "Global Index Scan"),
+    ("", "select id from u where c > (select min(n) from o)", "InitPlan"),
+    ("", "select (select count(*) from o where n = c) from u", "for each outer row"),
     (
         "",
         "with recursive w (i) as (select 9 union select c from u join w on id = i) select * from w",
-        "round",
+        "Recursive Union",
     ),
-    ("join_strategy = gateway", NON_COLOCATED_JOIN, "forces: join at the gateway"),
-    ("join_strategy = broadcast", NON_COLOCATED_JOIN, "send all of them"),
-    ("join_strategy = repartition", NON_COLOCATED_JOIN, "send each of them"),
-    ("join_strategy = dual_repartition", NON_COLOCATED_JOIN, "forces: send each row of both"),
-    ("join_strategy = lookup", NON_COLOCATED_JOIN, "look up the keys"),
+    ("join_strategy = gateway", NON_COLOCATED_JOIN, "forces: gather both inputs"),
+    ("join_strategy = broadcast", NON_COLOCATED_JOIN, "Broadcast"),
+    ("join_strategy = repartition", NON_COLOCATED_JOIN, "Repartition"),
+    ("join_strategy = dual_repartition", NON_COLOCATED_JOIN, "forces: repartition both"),
+    ("join_strategy = lookup", NON_COLOCATED_JOIN, "batched join keys"),
     (
         "semi_join = on",
         "select id from u where not exists (select 1 from o where n = u.id)",
-        "anti join",
+        "Anti Join",
     ),
     (
         "eager_aggregate = on",
@@ -60,15 +60,15 @@ fn first_outcome(option: &str, sql: &str, partial: &str, fault: &str) -> Stateme
     let text = format!(
         "sql 3 shards, timeout 200ms{partial}\nnetwork latency 1ms\nat 1s ann: run \"{TABLES}; {option}\"\n\
         at 2s ann: run \"{sql}\"\n{fault}\n\
-        at 5s bob: run \"select * from o; select * from o where id in (3, 4, 5, 103)\"\nend 6s\nexpect right-answers\n"
+        at 5s bob: run \"select * from o; select * from o where id in (3, 4, 5, 103)\"\nend 6s\nexpect correct-results\n"
     );
     let session = run_to_end(LABS, &text);
     assert!(session.verdicts().iter().all(|it| it.holds == Some(true)), "{text}");
     let after = client_results(&session, "bob");
-    assert!(after.len() == 2 && !after.concat().contains("Silent"), "{text}{after:?}");
+    assert!(after.len() == 2 && !after.concat().contains("TimedOut"), "{text}{after:?}");
     let history = completed(&session);
     StatementOutcome::clone(
-        &history.iter().find(|it| &*it.outcome.text == sql).expect("it has ended").outcome,
+        &history.iter().find(|it| &*it.outcome.text == sql).expect("the statement should have completed").outcome,
     )
 }
 
@@ -85,14 +85,15 @@ fn each_kind_of_plan_names_the_shard_that_fails_under_it() {
         }
         let baseline = first_outcome(&option, sql, "", "").latency;
         for (inject, heal) in
-            [("cut @ | gateway", "heal"), ("crash @", "restart @"), ("slow @ 100x", "slow @ 1x")]
+            [("partition NODE | gateway", "heal"), ("crash NODE", "restart NODE"), ("slow NODE 100x", "slow NODE 1x")]
         {
             let mut delayed = 0;
             for (moment, shard) in (0..moments).flat_map(|it| [(it, 0), (it, 1), (it, 2)]) {
+            // Spread the fault times over the statement's fault-free duration.
                 let at =
                     2_000_100 + baseline.0 / (Duration::millis(1).0 / 1_000) * moment / moments;
                 let fault = format!("at {at}us {inject}\nat 3s {heal}")
-                    .replace('@', &format!("n{}", shard + 1));
+                    .replace("NODE", &format!("n{}", shard + 1));
                 runs += 1;
                 let outcome = first_outcome(&option, sql, [", partial", ""][runs % 2], &fault);
                 match &outcome.result {
@@ -104,7 +105,7 @@ fn each_kind_of_plan_names_the_shard_that_fails_under_it() {
                     }
                     StatementResult::Error(error) => panic!("{sql}\n{fault}\n{error:?}"),
                 }
-                // A partial answer does its remaining rounds after the timeout.
+                // A query with a partial result runs its remaining rounds after the timeout.
                 let rest = if matches!(outcome.result, StatementResult::Partial(..)) {
                     baseline.0
                 } else {
@@ -117,7 +118,7 @@ fn each_kind_of_plan_names_the_shard_that_fails_under_it() {
                 );
                 delayed += u32::from(outcome.latency > baseline);
             }
-            assert!(delayed > 0, "{inject} never met {sql}");
+            assert!(delayed > 0, "`{inject}` never delayed `{sql}`");
         }
     }
     println!("{runs} runs");

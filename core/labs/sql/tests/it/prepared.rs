@@ -14,6 +14,7 @@ fn prepared_transactions_survive_crashes() {
     for (node, end) in
         ["gateway", "n1"].into_iter().flat_map(|it| [(it, "commit"), (it, "rollback")])
     {
+    // Crash at roughly 1 ms intervals during the prepare (3 s) and the decision (4 s).
         for at in (0..16).flat_map(|it| [3_000_000 + it * 997, 4_000_000 + it * 997]) {
             let text = format!(
                 "sql 2 shards, timeout 200ms\nnetwork latency 1ms\ndisk sync 3ms\n\
@@ -21,7 +22,7 @@ fn prepared_transactions_survive_crashes() {
                 at 3s bob: run \"select 1\"\nat 3s ann: run \"prepare transaction 'a'\"\n\
                 at {at}us crash {node}\nat {}us restart {node}\n\
                 at 4s bob: run \"{end} prepared 'a'\"\nat 5s bob: run \"{end} prepared 'a'\"\n\
-                at 6s cyd: run \"update t set n = n + 10; select sum(n) from t\"\nend 7s\nexpect right-answers\n",
+                at 6s cyd: run \"update t set n = n + 10; select sum(n) from t\"\nend 7s\nexpect correct-results\n",
                 at + 400_000
             );
             let session = run_to_end(LABS, &text);
@@ -37,5 +38,5 @@ fn prepared_transactions_survive_crashes() {
             assert_eq!(client_results(&session, "cyd"), ["UPDATE 3", sum], "{text}");
         }
     }
-    assert!(survived > 70 && lost > 8, "{survived} kept, {lost} lost");
+    assert!(survived > 70 && lost > 8, "{survived} survived, {lost} lost");
 }

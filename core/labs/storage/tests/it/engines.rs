@@ -23,7 +23,7 @@ fn crash_scenario(kind: &str, seed: u64, bug: &str) -> String {
     let mut scenario = format!(
         "seed {seed}\nend 2s\ndisk bandwidth 1MB/s\n\
          engine {kind}, 2000 keys, 8 workers, reads 30%, scans 2%, deletes 20%, think 1ms\n\
-         expect crash-safe\nexpect right-reads\n{bug}"
+         expect crash-safe\nexpect correct-reads\n{bug}"
     );
     for at in (150 + seed * 7 % 50..1_900).step_by(97) {
         scenario.push_str(&format!("at {at}ms tear n1\nat {}ms crash n1\n", at + 1));
@@ -52,7 +52,7 @@ fn torn_writes_lose_no_acknowledged_data() {
 }
 
 #[test]
-#[ignore = "full tier: searches seeds for bugs that `tests/bugs` pins"]
+#[ignore = "slow: searches seeds for the bugs whose failing cases are pinned in `tests/bugs`"]
 fn planted_bugs_are_detected() {
     for (_, keyword, _) in BUGS.iter().filter(|(_, keyword, _)| *keyword != "ignore-snapshots") {
         let bug = format!("bug {keyword}\n");
@@ -63,7 +63,7 @@ fn planted_bugs_are_detected() {
         // A bug must affect only engines that have the faulty component.
         let affected = match *keyword {
             "no-journal" => &ENGINES[2..],
-            "ack-before-sync" | "early-log-cut" => &ENGINES[..],
+            "ack-before-sync" | "early-wal-truncation" => &ENGINES[..],
             _ => &ENGINES[..2],
         };
         let fits = !kinds.is_empty() && kinds.iter().all(|kind| affected.contains(kind));
@@ -76,7 +76,7 @@ fn engine_view(scenario: &str) -> EngineView {
         .views::<Process>()
         .next()
         .and_then(engine)
-        .expect("there is an engine")
+        .expect("the scenario should have an engine")
 }
 
 #[test]
@@ -88,14 +88,14 @@ fn amplification_matches_textbook_estimates() {
     ] {
         let scenario = format!("end 3s\ndisk bandwidth 100MB/s\nengine {kind}, 8 workers, {reads}");
         let engine_view = engine_view(&scenario);
-        let expected = engine_view.expected.expect("it is up");
+        let expected = engine_view.expected.expect("a running engine should have estimates");
         let measured =
-            engine_view.measured.map(|number| number.expect("it was measured").millionths);
+            engine_view.measured.map(|number| number.expect("amplification should be measured").millionths);
         let spans = [expected.write, expected.read, expected.space];
         for (measured, (low, high)) in measured.into_iter().zip(spans) {
             // The estimates assume a large engine in steady state, so allow a margin.
             let fits = measured * 2 >= low && measured <= high * 3 / 2;
-            assert!(fits, "{kind}: {measured} is not within {low} and {high}");
+            assert!(fits, "{kind}: {measured} is too far outside {low}..={high}");
         }
     }
 }
@@ -103,11 +103,11 @@ fn amplification_matches_textbook_estimates() {
 #[test]
 fn view_shows_levels_and_pages() {
     let lsm = engine_view("end 2s\nengine a: lsm levelled, memtable 8kB, fanout 3, 8 workers");
-    let Some(EngineLayout::Lsm(shape)) = lsm.layout else { panic!("it is an LSM") };
+    let Some(EngineLayout::Lsm(shape)) = lsm.layout else { panic!("expected an LSM layout") };
     assert!(shape.levels.len() >= 3, "{:?}", shape.levels);
     assert!(shape.levels.iter().skip(1).all(|level| level.runs.len() <= 1));
     let tree = engine_view("end 2s\nengine a: btree, 8 workers");
-    let Some(EngineLayout::Btree(shape)) = tree.layout else { panic!("it is a B-tree") };
+    let Some(EngineLayout::Btree(shape)) = tree.layout else { panic!("expected a B-tree layout") };
     assert_eq!((shape.levels.len(), shape.levels[0].len()), (3, 1));
     assert!(shape.levels[2].len() > 100, "{} leaves", shape.levels[2].len());
 }
@@ -115,13 +115,13 @@ fn view_shows_levels_and_pages() {
 #[test]
 fn diagnostics_point_at_invalid_token() {
     for (scenario, marked, message) in [
-        ("engine a:", ":", "Which engine?"),
-        ("engine a: lsn", "lsn", "Did you mean \"lsm\""),
-        ("engine a: lsm tired", "tired", "Did you mean \"tiered\""),
-        ("engine a: btree, fanout 4", "fanout", "a btree has no option"),
+        ("engine a:", ":", "expected an engine type"),
+        ("engine a: lsn", "lsn", "did you mean `lsm`"),
+        ("engine a: lsm tired", "tired", "did you mean `tiered`"),
+        ("engine a: btree, fanout 4", "fanout", "unknown btree option `fanout`"),
         ("engine a: lsm, memtable 10B", "10B", "at least 1000 bytes"),
         ("engine a: lsm, reads 60%, deletes 50%", "50%", "more than 100%"),
-        ("engine a: lsm, 7 wishes", "wishes", "What of?"),
+        ("engine a: lsm, 7 threads", "threads", "expected `keys` or `workers`"),
     ] {
         let (_, diagnostics) = parse(LABS, scenario);
         assert_eq!(diagnostics.len(), 1, "{scenario}: {diagnostics:?}");
@@ -146,7 +146,7 @@ fn ycsb_workloads_have_standard_mixes() {
         ("f", [50, 0, 0, 0, 50]),
     ] {
         let scenario =
-            format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect right-reads\n");
+            format!("end 100ms\nengine lsm, 100 keys, ycsb {letter}\nexpect correct-reads\n");
         assert_eq!(violations(&scenario), [""; 0]);
         let load =
             parse(LABS, &scenario).0.clusters[0].kind.get::<Process>().expect("an engine").workload;
@@ -178,7 +178,7 @@ fn mvcc_survives_crashes_and_gc_respects_snapshots() {
         };
         assert_eq!(violations(&crash_scenario("")), Vec::<String>::new(), "{kind}");
         let violated = violations(&crash_scenario("bug ignore-snapshots\n"));
-        assert!(violated.len() == 1 && violated[0].contains("right-reads"), "{kind}: {violated:?}");
+        assert!(violated.len() == 1 && violated[0].contains("correct-reads"), "{kind}: {violated:?}");
     }
     for span in ["", "1s", "2s..1s", "1..2"] {
         assert_ne!(parse(LABS, &format!("engine lsm, snapshot {span}")).1, [], "{span}");

@@ -56,7 +56,7 @@ fn workloads_stay_serializable_and_durable_under_faults() {
         let total = if seed % 4 == 0 || seed % 4 == 3 { "total = 2000" } else { "total > 2000" };
         let (session, _) = run(&format!(
             "seed {seed}\ndatabase a: serializable, 20 rows = 100, 8 clients {txn_kind}, backoff 1ms..20ms, 3 replicas\n\
-             nemesis crash pause cut one-way lose duplicate reorder slow, every 300ms..1s, lasting 50ms..700ms, from 500ms, until 7s\n\
+             nemesis crash pause partition one-way lose duplicate reorder slow, every 300ms..1s, lasting 50ms..700ms, from 500ms, until 7s\n\
              expect {total}\nexpect commits > 100\nexpect serializable\nexpect recovered\nexpect drift = 0\nend 10s\n"
         ));
         for verdict in session.verdicts() {
@@ -136,7 +136,7 @@ fn no_step_is_answered_before_a_majority_has_it() {
     for seed in 1..=30 {
         let (_, db) = run(&format!(
             "seed {seed}\nend 10s\ndatabase a: read-committed, x = 10, 3 replicas\nnetwork latency 5ms\n\
-             at 2s t1: write x = 11\nat 4004ms cut leader | others\nat 4s t1: commit\nat 5s heal\n\
+             at 2s t1: write x = 11\nat 4004ms partition leader | others\nat 4s t1: commit\nat 5s heal\n\
              at 6s t2: read x\n"
         ));
         let lines = transcript(&db);
@@ -197,11 +197,11 @@ fn session_writes_do_not_count_as_drift() {
 fn history_includes_deposed_leader_responses() {
     let (session, db) =
         run("end 12s\ndatabase a: serializable, x = 1, 3 replicas, election 1s..1400ms\n\
-         at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s cut n2 | n1 n3\n\
+         at 3s t1: read x\nat 3100ms clock leader drift -50%\nat 4s partition n2 | n1 n3\n\
          at 5600ms t1: write x = 2\nat 5650ms t2: read x\nat 7s heal\nat 9s t1: commit\n");
     let events = session.events(0, 100_000);
     let opened =
-        events.iter().rfind(|event| event.text.contains("is open with")).expect("it opens");
+        events.iter().rfind(|event| event.text.contains("opens the database")).expect("the new leader should open the database");
     assert_eq!(db.steps.len(), 4, "{:?}", transcript(&db));
     assert!(opened.at > db.steps[0].at && opened.at < db.steps[1].at, "{opened:?}");
     assert_eq!((&db.steps[1].result, db.steps[1].transaction), (&StepResult::Changed(1), Some(0)));
@@ -233,7 +233,7 @@ fn wiping_all_disks_is_a_loss() {
     };
     let all = verdict("n1 n2 n3");
     assert_eq!((all.holds, all.measured.as_str()), (Some(false), "lost: x"));
-    assert!(format!("{:?}", verdict("n1 n2")).contains("has not opened again"));
+    assert!(format!("{:?}", verdict("n1 n2")).contains("has not recovered"));
     assert_eq!(verdict("n1").holds, Some(true));
 }
 
@@ -254,7 +254,7 @@ fn a_bank_keeps_its_total_under_the_full_nemesis() {
         let text = format!(
             "seed {seed}\nend 4s\nnetwork latency 8ms\n\
              database a: {rules}, timestamps hybrid, 100 rows = 100, 50 clients transfer, backoff 20ms..200ms, 3 replicas\n\
-             nemesis crash blackout pause wipe cut one-way lose duplicate reorder slow skew jump corrupt tear full lie double, \
+             nemesis crash blackout pause wipe partition one-way lose duplicate reorder slow skew jump corrupt tear full lie replay, \
              every 100ms..400ms, lasting 50ms..600ms, from 500ms, until 3s\n\
              expect total = 10000\nexpect drift = 0\nexpect serializable\nexpect recovered\n"
         );

@@ -62,16 +62,16 @@ fn step_syntax_round_trips() {
         let (scenario, diagnostics) = parse(LABS, &format!("database x = 1\nt1: {step}\n"));
         assert_eq!(diagnostics, [], "{step}");
         let Some(Command::Lab(admin)) = scenario.statements.first().map(|it| &it.command) else {
-            panic!("{step} is an order");
+            panic!("`{step}` should parse as a lab command");
         };
-        let command = admin.command.get::<Process>().expect("of a database");
+        let command = admin.command.get::<Process>().expect("a session command");
         assert_eq!((&*command.session, command.step.text().as_str()), ("t1", step));
     }
 }
 
 #[test]
 fn untimed_steps_run_one_second_apart() {
-    let text = "database x = 1\nt1: read x\nafter 0ms say \"Now.\"\nt1: write x = 2\nat 5s t2: read x\n\
+    let text = "database x = 1\nt1: read x\nafter 0ms caption \"Now.\"\nt1: write x = 2\nat 5s t2: read x\n\
                 t1: commit\nwhen committed t2: commit\n";
     let (scenario, diagnostics) = parse(LABS, text);
     assert_eq!(diagnostics, []);
@@ -86,21 +86,21 @@ fn untimed_steps_run_one_second_apart() {
 #[test]
 fn syntax_errors_have_spans() {
     for (text, marked, expected) in [
-        ("database x = 1\ncommit", "commit", "Who does it? Such as: t1: commit"),
-        ("database x = 1\nt1: read", "read", "missing here: the name of a row"),
-        ("database x = 1\nt1: write x 2", "2", "Here should be ="),
-        ("database x = 1\nt1: write x = x", "x", "More or less"),
-        ("database x = 1\nt1: read x for fun", "fun", "For what?"),
-        ("database x = 1\nt1: read where x = 2", "x", "by their values"),
-        ("database x = 1\nt1: begin sometimes", "sometimes", "no level"),
-        ("database x = 1, x = 2", "2", "a row x already"),
-        ("database x = much", "much", "no whole number"),
-        ("database serialisable, x = 1", "serialisable", "Did you mean \"serializable\""),
-        ("database like postgres snapshot", "snapshot", "There is no level snapshot in postgres"),
-        ("database like mysq", "mysq", "Did you mean \"mysql\""),
-        ("database like yugabytedb snapshot", "snapshot", "There is no level"),
-        ("database x = 1\nz.t1: commit", "z.t1: commit", "There is no cluster \"z\""),
-        ("database x = 1\nexpect value(z) = 1", "z", "Nothing is called \"z\""),
+        ("database x = 1\ncommit", "commit", "`commit` requires a session"),
+        ("database x = 1\nt1: read", "read", "expected a row name, found end of line"),
+        ("database x = 1\nt1: write x 2", "2", "expected `=`"),
+        ("database x = 1\nt1: write x = x", "x", "expected `+` or `-`"),
+        ("database x = 1\nt1: read x for fun", "fun", "expected `update`"),
+        ("database x = 1\nt1: read where x = 2", "x", "expected `value`"),
+        ("database x = 1\nt1: begin sometimes", "sometimes", "unknown isolation level"),
+        ("database x = 1, x = 2", "2", "duplicate row `x`"),
+        ("database x = much", "much", "expected an integer"),
+        ("database serialisable, x = 1", "serialisable", "did you mean `serializable`"),
+        ("database like postgres snapshot", "snapshot", "`postgres` does not support isolation level `snapshot`"),
+        ("database like mysq", "mysq", "did you mean `mysql`"),
+        ("database like yugabytedb snapshot", "snapshot", "does not support isolation level"),
+        ("database x = 1\nz.t1: commit", "z.t1: commit", "unknown cluster `z`"),
+        ("database x = 1\nexpect value(z) = 1", "z", "unknown name `z`"),
     ] {
         let (_, diagnostics) = parse(LABS, text);
         assert_eq!(diagnostics.len(), 1, "{text}: {diagnostics:?}");
@@ -120,7 +120,7 @@ fn steps_align_across_databases() {
     let lines = align_steps(&views);
     assert_eq!(lines.len(), 6);
     let result = |column: usize, line: usize| {
-        let index = lines[line].cells[column].expect("it was tried");
+        let index = lines[line].cells[column].expect("the step should run in both databases");
         &views[column].steps[index].result
     };
     assert_eq!(result(0, 5), &StepResult::Ended(true));
@@ -225,14 +225,14 @@ const BANK: &str = "end 2s\nnetwork latency 1ms\n\
     database serializable: serializable, 20 rows = 100, 12 clients transfer, backoff 2ms..64ms\n\
     database optimistic: like foundationdb, 20 rows = 100, 12 clients transfer, backoff 2ms..64ms\n\
     database locks: like locking, 20 rows = 100, 12 clients transfer, backoff 2ms..64ms\n\
-    database reserved: read-committed, 20 rows = 100, 12 clients transfer for update\n\
-    database careless: read-committed, 20 rows = 100, 12 clients transfer\n\
+    database pessimistic: read-committed, 20 rows = 100, 12 clients transfer for update\n\
+    database unlocked: read-committed, 20 rows = 100, 12 clients transfer\n\
     nemesis crash pause lose slow, every 100ms..500ms, lasting 20ms..200ms, from 200ms, until 1500ms\n";
 
 fn metric_value(session: &Session, name: &str) -> i64 {
     let all = session.final_metrics();
     let found = all.iter().find(|metric| metric.name == name);
-    found.unwrap_or_else(|| panic!("no {name}")).value / 1_000_000
+    found.unwrap_or_else(|| panic!("missing metric `{name}`")).value / 1_000_000
 }
 
 #[test]
@@ -241,7 +241,7 @@ fn transfers_preserve_total_under_faults() {
     let seeds = scale::seeds(4, 1..=40);
     for seed in &seeds {
         let session = run_strict(LABS, &format!("seed {seed}\n{BANK}"));
-        for name in ["serializable", "optimistic", "locks", "reserved"] {
+        for name in ["serializable", "optimistic", "locks", "pessimistic"] {
             assert_eq!(
                 metric_value(&session, &format!("total({name})")),
                 2_000,
@@ -258,12 +258,12 @@ fn transfers_preserve_total_under_faults() {
                 .iter()
                 .map(shardlab_lab_transactions::verdict::AnomalyFinding::text)
                 .collect();
-            let has_drift = db.name == "careless" && metric_value(&session, "drift(careless)") > 0;
-            assert!(db.is_serializable != has_drift || db.name == "careless", "{seed} {found:?}");
+            let has_drift = db.name == "unlocked" && metric_value(&session, "drift(unlocked)") > 0;
+            assert!(db.is_serializable != has_drift || db.name == "unlocked", "{seed} {found:?}");
             let lost = found.iter().any(|it| it.starts_with("lost update"));
             assert!(lost || !has_drift, "{seed}: {found:?}");
         }
-        drifted += usize::from(metric_value(&session, "drift(careless)") > 0);
+        drifted += usize::from(metric_value(&session, "drift(unlocked)") > 0);
     }
     assert!(
         scale::is_replay() || 4 * drifted > 3 * seeds.len(),
@@ -295,13 +295,13 @@ fn parses_workload_options() {
     let workload = spec.workload.expect("clients");
     assert_eq!((workload.clients, workload.for_update), (3, true));
     for (text, expected) in [
-        ("3 clients", "What do they do?"),
+        ("3 clients", "expected a workload"),
         ("3 clients dance", "dance"),
-        ("3 clients add", "On which rows"),
-        ("3 apples", "What of?"),
-        ("3 clients add, backoff 5ms", "no range of times"),
+        ("3 clients add", "a workload requires rows"),
+        ("3 apples", "expected `rows`, `clients` or `replicas`"),
+        ("3 clients add, backoff 5ms", "expected a duration range"),
         ("300 rows, 300 rows", "at most 500"),
-        ("r1 = 5, 3 rows", "There is a row r1"),
+        ("r1 = 5, 3 rows", "duplicate row `r1`"),
         ("900 clients add", "500"),
     ] {
         let (_, diagnostics) = parse(LABS, &format!("database a: {text}\n"));
@@ -317,7 +317,7 @@ fn an_abort_and_a_dependency_name_their_two_statements() {
     let views = views(&run_strict(LABS, SKEW));
     assert_eq!(
         views[1].steps[5].conflict.text.as_deref(),
-        Some("its \"read x y\" met t1's \"write x = 0\" on x")
+        Some("its \"read x y\" conflicts with t1's \"write x = 0\" on x")
     );
     let link = views[0].findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
     assert_eq!(explain::witnesses(&views[0], link), Some([(0, Some(1)), (3, Some(0))]));
@@ -329,7 +329,7 @@ fn view_shows_locks_and_watermark() {
         let text = format!(
             "end 7s\ndatabase {rules}, x = 1\nt1: read x\nt2: write x = 2\nt2: commit\nt3: write x = 3\nt4: write x = 4\n"
         );
-        let db = run_database(&text).expect("it runs");
+        let db = run_database(&text).expect("a database view");
         let locks: Vec<_> =
             db.locks.iter().map(|it| (&*it.session, &*it.target, it.granted)).collect();
         assert_eq!(locks, [("t3", "x", true), ("t4", "x", false)]);
@@ -342,7 +342,7 @@ fn restart_discards_old_snapshots() {
     let text = "end 7s\ndatabase x = 1, timestamps hybrid\nt1: write x = 2\nt1: commit\nat 3s crash n1\nat 3500ms restart n1\n\
         at 4s t2: begin as of 1s\nt2: begin as of commit 0\nt2: begin as of 4s\n";
     let result: Vec<StepResult> =
-        run_database(text).expect("it runs").steps.drain(2..).map(|it| it.result).collect();
+        run_database(text).expect("a database view").steps.drain(2..).map(|it| it.result).collect();
     assert_eq!(
         result,
         [
@@ -357,14 +357,14 @@ fn restart_discards_old_snapshots() {
 fn the_computed_table_of_hermitage_is_the_published_one() {
     for (_, level, _) in level::LEVELS {
         for (column, anomaly) in hermitage::ANOMALIES.into_iter().enumerate() {
-            let cell = hermitage::cell(*level, column, run_database).expect("it runs");
+            let cell = hermitage::cell(*level, column, run_database).expect("a database view");
             let differs = cell.published.is_some_and(|mark| mark != cell.mark.symbol());
             assert_eq!(
                 differs,
                 hermitage::known_difference(*level, anomaly).is_some(),
                 "{anomaly} {cell:?}"
             );
-            let db = run_database(&cell.text).expect("it runs");
+            let db = run_database(&cell.text).expect("a database view");
             for link in db.findings.iter().flat_map(|it| &it.links) {
                 assert!(explain::witnesses(&db, link).is_some(), "{link:?} {}", cell.text);
             }
@@ -409,7 +409,7 @@ fn each_workload_of_ycsb_writes_its_share_and_survives_a_crash() {
 #[test]
 fn graph_highlights_only_the_cycle() {
     let db =
-        run_database(&SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s")).expect("it runs");
+        run_database(&SKEW.replace("end 8s", "t3: read x\nt3: commit\nend 9s")).expect("a database view");
     let mut edges: Vec<_> = explain::dependencies(&db)
         .iter()
         .map(|(it, in_anomaly)| (it.from, it.to, *in_anomaly))
@@ -427,7 +427,7 @@ fn deadlock_reports_its_cycle() {
         );
         let cycle = [("t3", "x"), ("t1", "y"), ("t2", "z")]
             .map(|(session, row)| (session.into(), row.into()));
-        assert_eq!(run_database(&text).expect("it runs").steps[5].conflict.cycle, cycle);
+        assert_eq!(run_database(&text).expect("a database view").steps[5].conflict.cycle, cycle);
     }
 }
 
@@ -448,10 +448,10 @@ fn aborts_name_the_conflicting_statements() {
             ),
         );
         let mut refused = session.events(0, session.event_count());
-        refused.retain(|it| it.kind == "tried" && it.text.contains("refused"));
+        refused.retain(|it| it.kind == "attempt-ended" && it.text.contains("aborted"));
         assert!(refused.len() > 5, "{rules}");
         for event in refused {
-            let (own, other) = event.text.split_once(" met ").expect(rules);
+            let (own, other) = event.text.split_once(" conflicts with ").expect(rules);
             let name = if own.contains("client 1") { "client 2's" } else { "client 1's" };
             assert!(other.starts_with(name) && other.ends_with("on r1"), "{rules}: {}", event.text);
         }
@@ -482,10 +482,10 @@ fn row_count_and_skew_edits_change_contention() {
 fn anti_dependency_expands_into_its_premises() {
     let text =
         SKEW.replace("t1: read", "t0: write value = 2\nt0: commit\nt1: read").replace("8s", "10s");
-    let db = run_database(&text).expect("it runs");
+    let db = run_database(&text).expect("a database view");
     assert_eq!(db.weakest_violated, ["repeatable-read"]);
     let link = db.findings[0].links.iter().find(|link| link.key == "y").expect("an edge");
-    let steps = link.premises().expect("it is derived").map(|it| explain::witnesses(&db, &it));
+    let steps = link.premises().expect("an anti-dependency should have underlying edges").map(|it| explain::witnesses(&db, &it));
     assert_eq!(steps, [Some([(0, Some(2)), (2, Some(2))]), Some([(0, Some(2)), (5, Some(0))])]);
 }
 
@@ -521,12 +521,12 @@ fn stale_read_violates_strict_serializability() {
         holds("t0: read x\nt0: commit\nt1: write x = 11\nt2: read x\nt1: commit\n").0,
         Some(true)
     );
-    assert_eq!(holds("t2: read x\n").0, Some(false), "one transaction does not test it");
+    assert_eq!(holds("t2: read x\n").0, Some(false), "a single transaction should leave the invariant untested");
     assert_eq!(holds("t1: write x = 11\nt1: commit\nt2: read x\n").0, Some(true));
     let past = "t1: write x = 11\nt1: commit\nt1: write x = 12\nt1: commit\nt2: begin as of commit 1\nt2: read x\n";
     let (verdict, measured) = holds(past);
     assert!(
-        verdict == Some(false) && measured.contains("-realtime: t2 missed the x of t1"),
+        verdict == Some(false) && measured.contains("-realtime: t2 did not see t1's write to x"),
         "{measured}"
     );
 }
@@ -537,7 +537,7 @@ fn commits_reach_disk_in_order() {
     let freed = "t1: write x = 1\nt2: write x = 2\nt2: commit\nat 4s t1: commit\nend 10s\n";
     for rest in [
         "database x = 0\nat 4s t3: write x = x + 10\nat 4s t3: commit\nat 6s crash n1\nat 7s restart n1\n\
-         at 8s t5: begin\nat 9s t5: read x\nexpect recovered\nexpect seen(t5.x) = 12\n",
+         at 8s t5: begin\nat 9s t5: read x\nexpect recovered\nexpect last-read(t5.x) = 12\n",
         "database like locking serializable, x = 0\nat 4s t1: write x = 3\nat 5s t1: commit\n\
          expect strict-serializable\nexpect value(x) = 3\n",
     ] {

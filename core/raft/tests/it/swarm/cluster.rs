@@ -1,4 +1,4 @@
-//! A Raft cluster and fault schedule derived from a seed.
+//! Swarm testing: a Raft cluster whose configuration and fault schedule are derived from a seed.
 
 mod faults;
 
@@ -52,12 +52,13 @@ pub(crate) struct SwarmRun {
     committed: Index,
     /// Pending reads and the commit index when each was issued.
     reads: BTreeMap<RequestId, Index>,
-    /// A node whose disk lies about syncs, and which therefore must not crash.
+    /// A node whose disk reports syncs before they are durable, and which therefore must not crash.
     lying_disk: Option<NodeId>,
     lease: bool,
     unlimited_disk_loss: bool,
     full_disks: Vec<NodeId>,
     max_pause_ms: u64,
+    storm_reported: bool,
     outcome: Outcome,
 }
 
@@ -132,6 +133,7 @@ impl SwarmRun {
             unlimited_disk_loss,
             full_disks: Vec::new(),
             max_pause_ms,
+            storm_reported: false,
             outcome: Outcome::default(),
         }
     }
@@ -148,7 +150,7 @@ impl SwarmRun {
         (0..self.len()).map(NodeId).filter(|_| self.rng.bernoulli(400_000)).collect()
     }
 
-    /// Memory and an honest disk must agree when no write is in flight.
+    /// Memory and disk must agree when no write is in flight, except on `lying_disk`.
     fn check_disk(&mut self, node: NodeId) {
         if self.lying_disk == Some(node) || self.world.undurable_writes(node) > 0 {
             return;
@@ -169,7 +171,7 @@ impl SwarmRun {
             let (in_memory, on_disk) = (memory.last(), disk.log.last());
             self.outcome
                 .violations
-                .push(format!("{node}: memory ends at {in_memory}, the disk at {on_disk}"));
+                .push(format!("{node}: the log ends at {in_memory} in memory, but at {on_disk} on disk"));
         }
     }
 
@@ -184,7 +186,7 @@ impl SwarmRun {
         if needs_durable_term && self.lying_disk != Some(node) && on_disk < message.term {
             let (sent_term, kind) = (message.term.0, message.kind());
             let report =
-                format!("{node} says {kind} in term {sent_term}, its disk has term {}", on_disk.0);
+                format!("{node} sent {kind} in term {sent_term}, but its durable term is {}", on_disk.0);
             self.outcome.violations.push(report);
         }
     }
@@ -230,7 +232,7 @@ impl SwarmRun {
         self.outcome.follower_reads += u32::from(!leads);
         if *index < needed {
             let report = format!(
-                "a read at {node} is answered at {}, and {} was committed when it was asked",
+                "stale read on {node}: read index {}, but index {} was already committed",
                 index.0, needed.0
             );
             self.outcome.violations.push(report);
@@ -251,10 +253,10 @@ impl SwarmRun {
     }
 
     fn report_storm(&mut self) {
-        if self.outcome.violations.last().is_none_or(|it| !it.starts_with("a storm")) {
+        if !std::mem::replace(&mut self.storm_reported, true) {
             let flights: Vec<String> =
                 self.world.in_flight().take(5).map(|flight| format!("{flight:?}")).collect();
-            self.outcome.violations.push(format!("a storm: {flights:#?}"));
+            self.outcome.violations.push(format!("message storm: {flights:#?}"));
         }
     }
 
@@ -398,19 +400,19 @@ impl SwarmRun {
         while self.world.now() < until && self.world.seq() <= MAX_EVENTS {
             self.write();
             self.run(Duration::millis(50));
-            // One entry of a new leader and one command at least.
+            // Require more than a new leader's no-op, so that commands commit too.
             if self.committed.0 > before.0 + 2 {
                 committed_at = self.world.now();
                 break;
             }
         }
         if committed_at == Time::NEVER && self.lacks_quorum(down) {
-            // A change of members that came late relies on a lost disk.
+            // A late membership change made the quorum depend on a lost disk.
             self.outcome.quorum_lost = true;
         } else if committed_at == Time::NEVER {
             let (gone, node_summaries) = (down.len(), self.node_summaries());
             let report =
-                format!("no progress after the last fault without {gone}: {node_summaries:#?}");
+                format!("no progress after the last fault with {gone} nodes down: {node_summaries:#?}");
             self.outcome.violations.push(report);
         }
     }
@@ -435,7 +437,7 @@ impl SwarmRun {
             let node_summaries = self.node_summaries();
             self.outcome
                 .violations
-                .push(format!("somebody stays behind {}: {node_summaries:#?}", committed.0));
+                .push(format!("a member has not applied index {}: {node_summaries:#?}", committed.0));
         }
     }
 

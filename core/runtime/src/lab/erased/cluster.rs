@@ -59,7 +59,7 @@ pub trait DynSpec: DynEq {
     fn apply_change(
         &self,
         built: &ClusterState,
-        apply_change: &TopologyChange,
+        change: &TopologyChange,
         context: &mut dyn BuildContext,
     );
     fn client_config(

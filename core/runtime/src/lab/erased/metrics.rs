@@ -40,7 +40,7 @@ pub trait DynMetrics: Any + Debug + DynClone {
         trace_event: &TraceEvent,
         common: &mut CommonMetrics,
     );
-    fn record_completion(&mut self, record_completion: &CompletedOp, at: Time);
+    fn record_completion(&mut self, completed: &CompletedOp, at: Time);
     fn record_processing(&mut self, message: &Message, elapsed: Duration, at: Time);
     fn alerts(&self, now: Time) -> Vec<Alert>;
     fn node_metric(&self, metric: &str, node: NodeId) -> Option<Number>;

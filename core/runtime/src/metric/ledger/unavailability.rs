@@ -5,7 +5,7 @@ use alloc::rc::Rc;
 use alloc::vec::Vec;
 use shardlab_base::Time;
 
-/// Ongoing outages by key position.
+/// Ongoing outages by the key's position on the hash ring.
 #[derive(Clone, Debug, Default)]
 pub(super) struct UnavailabilityTracker {
     pub(super) since: Rc<BTreeMap<u64, Time>>,

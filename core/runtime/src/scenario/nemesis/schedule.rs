@@ -8,6 +8,13 @@ use alloc::string::String;
 use alloc::vec::Vec;
 use shardlab_base::{Duration, Rng, Time};
 
+/// Base of the RNG stream labels; each nemesis adds its statement index.
+const NEMESIS_RNG_STREAM: u64 = 0x6e65_6d65;
+/// One percent in parts per million, the unit of `Rng::bernoulli`.
+const PERCENT: u32 = 10_000;
+const MIN_FAULT_INTERVAL: Duration = Duration::millis(1);
+
+/// When the faults scheduled so far on one node end.
 #[derive(Clone, Copy, Debug, Default)]
 struct NodeFaults {
     /// Crashed or paused.
@@ -18,6 +25,7 @@ struct NodeFaults {
 }
 
 struct FaultSchedule {
+    /// (time, insertion order to break ties, command source).
     commands: Vec<(Time, u32, String)>,
     nodes: Vec<NodeFaults>,
     partitioned_until: Time,
@@ -84,7 +92,7 @@ pub(super) fn generate_schedule(
     targets: &NemesisTargets,
 ) -> Vec<String> {
     let nodes = &targets.nodes;
-    let mut rng = Rng::derive(seed, 0x6e65_6d65 + number);
+    let mut rng = Rng::derive(seed, NEMESIS_RNG_STREAM + number);
     let faults = select_faults(spec, targets, &mut rng);
     let mut schedule = FaultSchedule {
         commands: Vec::new(),
@@ -102,16 +110,16 @@ pub(super) fn generate_schedule(
     while at < spec.until && count < MAX_FAULTS && !nodes.is_empty() && !faults.is_empty() {
         count += 1;
         let fault = faults[rng.below(faults.len() as u64) as usize];
-        let end = at + Duration(rng.between(spec.duration.0.0, spec.duration.1.0));
+        let end = at + random_duration(&mut rng, spec.duration);
         let end = end.min(spec.until);
         let index = rng.below(nodes.len() as u64) as usize;
         if !(spec.targets_leader
-            && rng.bernoulli(500_000)
+            && rng.bernoulli(50 * PERCENT)
             && add_leader_fault(fault, (at, end), &mut schedule, &mut rng))
         {
             add_fault(fault, (at, end), index, targets, &mut schedule, &mut rng);
         }
-        at += Duration(rng.between(spec.interval.0.0, spec.interval.1.0).max(1_000));
+        at += random_duration(&mut rng, spec.interval).max(MIN_FAULT_INTERVAL);
     }
     if faults.contains(&"members") {
         schedule.push(spec.until, format!("members {}", nodes.join(" ")));
@@ -119,6 +127,10 @@ pub(super) fn generate_schedule(
     let mut commands = schedule.commands;
     commands.sort();
     commands.into_iter().map(|(at, _, text)| format!("at {} {text}", format_time(at))).collect()
+}
+
+fn random_duration(rng: &mut Rng, (min, max): (Duration, Duration)) -> Duration {
+    Duration(rng.between(min.0, max.0))
 }
 
 /// The named fault kinds, plus a nonempty random subset for `mix`.
@@ -154,22 +166,22 @@ fn add_leader_fault(
     rng: &mut Rng,
 ) -> bool {
     if schedule.leader_fault_until > at
-        || (matches!(fault, "cut" | "one-way") && schedule.partitioned_until > at)
+        || (matches!(fault, "partition" | "one-way") && schedule.partitioned_until > at)
     {
         return false;
     }
     let [first, last] = match fault {
         "crash" => [String::from("crash leader"), String::from("restart leader")],
         "pause" => [String::from("pause leader"), String::from("resume leader")],
-        "cut" => [String::from("cut leader | others"), String::from("heal")],
+        "partition" => [String::from("partition leader | others"), String::from("heal")],
         "one-way" => {
-            let outbound = rng.bernoulli(500_000);
-            let cut = if outbound { "cut leader -> others" } else { "cut others -> leader" };
+            let outbound = rng.bernoulli(50 * PERCENT);
+            let cut = if outbound { "partition leader -> others" } else { "partition others -> leader" };
             [String::from(cut), String::from("heal")]
         }
         _ => return false,
     };
-    if matches!(fault, "cut" | "one-way") {
+    if matches!(fault, "partition" | "one-way") {
         schedule.partitioned_until = end;
     }
     schedule.push(at, first);
@@ -218,7 +230,7 @@ fn add_fault(
                 [format!("crash {node}"), format!("restart {node}")],
             );
         }
-        // The first write that does not fit stops the process. It starts again once there is room.
+        // The first failed write halts the node, so restart it once space is available.
         "full" if may_crash => {
             let size =
                 targets.disk_sizes[index].map_or(String::from("none"), |size| format!("{size}B"));
@@ -247,7 +259,7 @@ fn add_fault(
             schedule.mark_disk_lost(targets, index, end);
         }
         "lie" if may_crash && schedule.tolerates_disk_loss(targets, index, at) => {
-            let lag = Duration(rng.between(1_000, 200_000));
+            let lag = random_duration(rng, (Duration::millis(1), Duration::millis(200)));
             schedule.push(at, format!("disk {node} lie {}", format_time(Time(lag.0))));
             schedule.push(end, format!("disk {node} honest"));
             schedule.nodes[index].unsynced_until = end + lag + Duration::millis(500);
@@ -266,18 +278,18 @@ fn add_fault(
                 node.down_until = end;
             }
         }
-        "cut" | "one-way" if schedule.partitioned_until <= at && nodes.len() > 1 => {
+        "partition" | "one-way" if schedule.partitioned_until <= at && nodes.len() > 1 => {
             let mut left: Vec<&str> = Vec::new();
             let mut right: Vec<&str> = Vec::new();
             for (other, name) in nodes.iter().enumerate() {
-                let here = other == index || rng.bernoulli(400_000);
+                let here = other == index || rng.bernoulli(40 * PERCENT);
                 if here { left.push(name) } else { right.push(name) }
             }
             if right.is_empty() {
                 right.extend(left.pop());
             }
-            let sign = if fault == "cut" { "|" } else { "->" };
-            schedule.push(at, format!("cut {} {sign} {}", left.join(" "), right.join(" ")));
+            let sign = if fault == "partition" { "|" } else { "->" };
+            schedule.push(at, format!("partition {} {sign} {}", left.join(" "), right.join(" ")));
             schedule.push(end, String::from("heal"));
             schedule.partitioned_until = end;
         }
@@ -294,7 +306,7 @@ fn add_fault(
             schedule.push(at, format!("slow {node} {}x", rng.between(5, 50)));
             schedule.push(end, format!("slow {node} 1x"));
         }
-        "double" if nodes.len() > 1 => {
+        "replay" if nodes.len() > 1 => {
             let other = (index as u64 + rng.between(1, nodes.len() as u64 - 1)) as usize;
             let to = &nodes[other % nodes.len()];
             schedule.push(at, format!("duplicate {node} -> {to}"));
@@ -302,19 +314,19 @@ fn add_fault(
         }
         "skew" => {
             let by = rng.between(1, 200);
-            let sign = if rng.bernoulli(500_000) { "-" } else { "" };
+            let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
             schedule.push(at, format!("skew {node} {sign}{by}ms"));
         }
         "jump" => {
             let by = rng.between(1, 60);
-            let sign = if rng.bernoulli(500_000) { "-" } else { "" };
+            let sign = if rng.bernoulli(50 * PERCENT) { "-" } else { "" };
             schedule.push(at, format!("skew {node} {sign}{by}s"));
         }
         "transfer" => schedule.push(at, format!("transfer leader to {node}")),
         "campaign" => schedule.push(at, format!("campaign {node}")),
         "members" => {
             let members: Vec<usize> = (0..nodes.len())
-                .filter(|other| *other == index || rng.bernoulli(700_000))
+                .filter(|other| *other == index || rng.bernoulli(70 * PERCENT))
                 .collect();
             // A majority of the new membership must have intact disks.
             let is_lost = |other: &&usize| {

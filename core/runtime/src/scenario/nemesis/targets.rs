@@ -93,6 +93,7 @@ fn activity(scenario: &Scenario) -> ScenarioActivity {
                 activity.deletes |= ops.iter().any(|op| op.verb == OpKind::Delete);
             }
             Command::Traffic(it) => {
+                // The mix is in parts per million, and its remainder is deletes.
                 activity.deletes |=
                     it.gets + it.puts + it.appends + it.swaps + it.scans < 1_000_000;
             }

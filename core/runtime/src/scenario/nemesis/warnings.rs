@@ -24,7 +24,7 @@ pub(in crate::scenario) fn check_faults(
         if targets.nodes.is_empty() {
             let (start, end) = statement.span;
             let message =
-                "Nothing happens: a nemesis harms the nodes of clusters, and there is none.";
+                "nemesis has no effect: there are no nodes to target";
             let message = message.into();
             report(
                 diagnostics,
@@ -35,8 +35,7 @@ pub(in crate::scenario) fn check_faults(
         for fault in &spec.faults {
             let Some(reason) = targets.no_effect_reason(spec, fault) else { continue };
             let (start, end) = span_of(lines, statement, fault);
-            let does = if *fault == "lie" { "harms" } else { "does" };
-            let message = format!("\"{fault}\" {does} nothing here: {reason}.");
+            let message = format!("fault `{fault}` has no effect: {reason}");
             report(
                 diagnostics,
                 Diagnostic { line, start, end, message, suggestion: None, is_warning: true },
@@ -52,23 +51,24 @@ impl NemesisTargets {
         let includes = |fault: &str| spec.faults.contains(&fault);
         match fault {
             "skew" | "jump" if !self.uses_wall_clock => {
-                Some("no node decides by its wall clock; timeouts and leases go by another one")
+                Some("no node depends on its wall clock; timeouts and leases use the monotonic \
+                 clock")
             }
             "wipe" | "corrupt" | "lie" if self.tolerated_disk_losses == 0 => {
-                Some("no disk may be lost, as the cluster bears the loss of none")
+                Some("the cluster tolerates no disk loss, so the fault is never injected")
             }
             "lie" if !self.may_crash => {
-                Some("a crash loses what a disk calls safe too early, and nothing turns a node off")
+                Some("unsynced writes are only lost in a crash, and no node crashes")
             }
-            "cut" | "one-way" | "double" if is_single_node => {
-                Some("there is one node, and no link between nodes")
+            "partition" | "one-way" | "replay" if is_single_node => {
+                Some("a single-node cluster has no links between nodes")
             }
             "transfer" | "members" if is_single_node && self.supports(fault) => {
-                Some("there is one node, which leads alone")
+                Some("a single-node cluster has no other members")
             }
-            "leave" if !self.supports_join => Some("nodes neither come nor go"),
+            "leave" if !self.supports_join => Some("cluster membership is fixed"),
             "leave" if !includes("join") && !includes(MIX) => {
-                Some("only who has joined leaves again, and nobody joins without the word join")
+                Some("it only removes nodes added by the `join` fault, which is not enabled")
             }
             _ => None,
         }

@@ -8,7 +8,7 @@ use alloc::string::String;
 use shardlab_base::NodeId;
 
 /// Applies `command` to the named nodes. Without names, `disk` targets all nodes and `node` all
-/// workers.
+/// data nodes.
 pub(super) fn inject(
     run: &mut Run,
     resolver: &NameResolver<'_>,

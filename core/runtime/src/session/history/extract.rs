@@ -96,7 +96,7 @@ impl HistoryExtractor {
         }
         let TraceEvent::Client(note) = note else { return };
         match note {
-            // Historical reads are checked by the `true-past` invariant.
+            // Historical reads are checked by the `stable-snapshots` invariant.
             client::ClientEvent::Invoked(invocation) if invocation.is_historical => {
                 builder.historical_reads += 1;
             }
@@ -155,11 +155,11 @@ impl HistoryBuilder {
         self.history
     }
 
-    fn intern_value(&mut self, intern_value: &Value) -> Symbol {
-        match intern_value {
+    fn intern_value(&mut self, value: &Value) -> Symbol {
+        match value {
             Value::Tombstone => ABSENT,
             Value::Text(text) => self.history.symbols.intern(text),
-            Value::Filler { .. } => self.history.symbols.intern(&intern_value.format()),
+            Value::Filler { .. } => self.history.symbols.intern(&value.format()),
         }
     }
 

@@ -61,7 +61,8 @@ pub struct HistoryBarView {
     pub is_read_only: bool,
 }
 
-pub(super) const LINEARIZABLE_REASON: &str = "One order of all operations on a key, or on keys that batches join, explains what every client saw.";
+pub(super) const LINEARIZABLE_REASON: &str = "For each key, or group of keys linked by batches, \
+ some sequential order of the operations is consistent with real time and with every response.";
 
 pub const MAX_HISTORY_BARS: usize = 240;
 pub const MAX_LISTED_KEYS: usize = 24;
@@ -147,9 +148,10 @@ pub fn history_view(
 /// Up to `MAX_HISTORY_BARS` operations, ending shortly after the culprit or else starting at the
 /// beginning.
 fn visible_window(operations: &[u32], culprit: Option<u32>) -> &[u32] {
+    const BARS_AFTER_CULPRIT: usize = 20;
     let last = culprit.and_then(|culprit| operations.iter().position(|at| *at == culprit));
     let end = last
-        .map_or(MAX_HISTORY_BARS, |last| (last + 20).max(MAX_HISTORY_BARS))
+        .map_or(MAX_HISTORY_BARS, |last| (last + BARS_AFTER_CULPRIT).max(MAX_HISTORY_BARS))
         .min(operations.len());
     &operations[end.saturating_sub(MAX_HISTORY_BARS)..end]
 }

@@ -32,9 +32,9 @@ fn check_transactions(bytes: &[u8]) -> Result<IsolationReport, (u32, String)> {
 /// Returns `(verdict, holds, reason)`.
 fn summarize(found: &IsolationReport) -> (String, Option<bool>, String) {
     let (verdict, holds, reason) = match found.anomalies.is_empty() {
-        true if found.exhausted => ("unknown", None, "The search for cycles was given up."),
+        true if found.exhausted => ("unknown", None, "The cycle search exhausted its budget."),
         true if found.committed == 0 => ("unknown", None, "No transaction was committed."),
-        true => ("strict-serializable", Some(true), "What the transactions read shows no anomaly."),
+        true => ("strict-serializable", Some(true), "No isolation anomaly was found."),
         false => {
             let each =
                 found.anomalies.iter().map(|it| format!("{}: {}. ", it.name, it.description));
@@ -49,7 +49,8 @@ fn summarize(found: &IsolationReport) -> (String, Option<bool>, String) {
 }
 
 impl HistoryFileCheck {
-    /// Parses a history, detecting the format if `kind` names none. Errors are `(line, message)`.
+    /// Parses a history, detecting the format if `format_name` is not a known one. Errors are
+    /// `(line, message)`.
     pub fn open(kind: &str, bytes: &[u8]) -> Result<Self, (u32, String)> {
         let head = String::from_utf8_lossy(&bytes[..bytes.len().min(4_000)]);
         let named = Format::ALL.into_iter().find(|(word, _)| *word == kind);
@@ -57,8 +58,8 @@ impl HistoryFileCheck {
         let Some(format) = format else {
             let names: alloc::vec::Vec<&str> = format_names().collect();
             let message = match bytes.is_empty() {
-                true => String::from("there is nothing in it"),
-                false => format!("this looks like no history: {}", names.join(", ")),
+                true => String::from("the file is empty"),
+                false => format!("unknown history format; expected one of: {}", names.join(", ")),
             };
             return Err((1, message));
         };
@@ -73,7 +74,7 @@ impl HistoryFileCheck {
             false => LinearizabilityChecker::new(history.clone(), format.model(), BUDGET).map_err(
                 |unsupported| {
                     let line = history.operations[unsupported.0 as usize].call_ref;
-                    (line, String::from("an operation that such an object does not have"))
+                    (line, String::from("operation is not supported by this format's data model"))
                 },
             )?,
         };
@@ -111,7 +112,8 @@ impl HistoryFileCheck {
                     _ => history.format_operation_with_keys(violation.culprit),
                 };
                 format!(
-                    "Line {}: {description} of client {} on {} fits no order; {} operations prove it.",
+                    "Line {}: {description} of client {} on {} cannot be linearized; the \
+                     counterexample has {} operations.",
                     culprit.return_ref,
                     history.client_name(violation.culprit),
                     history.format_keys(&violation.keys),
@@ -120,7 +122,7 @@ impl HistoryFileCheck {
             }
             (verdict, None) => match fact::holds(verdict) {
                 Some(true) => String::from(fact::LINEARIZABLE_REASON),
-                _ => String::from("The budget was spent before it was clear: that is no yes."),
+                _ => String::from("The checker exhausted its budget, so linearizability is unknown."),
             },
         };
         fact::history_view(&self.checker, key, counterexample_only, reason, &|_, moment| {
@@ -140,7 +142,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 
     #[test]
     fn reports_minimal_counterexample() {
-        let mut trial = HistoryFileCheck::open("", STALE.as_bytes()).expect("a log");
+        let mut trial = HistoryFileCheck::open("", STALE.as_bytes()).expect("valid Jepsen log");
         while !trial.advance(5) {}
         assert_eq!(trial.progress().1, 4);
         let all = trial.to_view(None, false);
@@ -177,7 +179,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
 {"process": 1, "type": "invoke", "value": [["r", 1, null]]},
 {"process": 0, "type": "ok", "value": [["append", 1, 1]]},
 {"process": 1, "type": "ok", "value": [["r", 1, [1]]]}]"#;
-        let mut trial = HistoryFileCheck::open("", text.as_bytes()).expect("transactions");
+        let mut trial = HistoryFileCheck::open("", text.as_bytes()).expect("valid transaction history");
         assert!(trial.advance(1));
         let view = trial.to_view(None, true);
         assert_eq!((view.verdict.as_str(), view.bars.len()), ("strict-serializable", 2));
@@ -186,7 +188,7 @@ INFO  jepsen.util - 3 :ok :read 2\nINFO  jepsen.util - 2 :ok :read 1\n";
         // Aborting the writer turns the same read into G1a.
         let text = text.replacen("\"ok\"", "\"fail\"", 1);
         let view =
-            HistoryFileCheck::open("", text.as_bytes()).expect("transactions").to_view(None, true);
+            HistoryFileCheck::open("", text.as_bytes()).expect("valid transaction history").to_view(None, true);
         assert_eq!((&*view.verdict, view.holds), ("not read-committed", Some(false)));
         assert!(view.reason.starts_with("G1a: "), "{}", view.reason);
     }

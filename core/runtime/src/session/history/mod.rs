@@ -139,26 +139,26 @@ impl CheckedHistory {
             return reason;
         }
         let reads = shardlab_base::number::pluralize(self.historical_reads, "read");
-        format!("{reason} This leaves out {reads} of the past, which true-past judges.")
+        format!("{reason} This excludes {reads} at past timestamps, which `stable-snapshots` checks.")
     }
 
     fn base_reason(&self, trace: &Trace<Process>) -> String {
         match (self.holds(), self.checker.violation()) {
             (_, Some(violation)) => violation::describe_violation(self.history(), violation, trace),
             (Some(true), None) if self.has_scans => format!(
-                "{} A scan counts as reads of single keys: it may be no snapshot.",
+                "{} Scans are checked as independent single-key reads, not as snapshots.",
                 fact::LINEARIZABLE_REASON
             ),
             (Some(true), None) => String::from(fact::LINEARIZABLE_REASON),
             (Some(false), None) if self.history().operations.is_empty() => {
-                String::from("No client asked anything, so there is nothing to judge.")
+                String::from("No client issued an operation, so there is no history to check.")
             }
             (Some(false), None) => {
-                String::from("No client got an answer, so there is nothing to judge.")
+                String::from("No client received a response, so there is no history to check.")
             }
             (None, None) => {
                 let (work, _) = self.checker.spent();
-                format!("After {work} looks at operations neither is clear: the budget is spent.")
+                format!("The checker exhausted its budget after {work} steps without a result.")
             }
         }
     }
@@ -178,11 +178,11 @@ impl CheckedHistory {
     fn summary(&self) -> String {
         let count = format!("{} operations", self.operation_count());
         match self.holds() {
-            _ if self.history().operations.is_empty() => String::from("no operation"),
+            _ if self.history().operations.is_empty() => String::from("no operations"),
             Some(false) if !self.is_tested() => format!("{count}, none answered"),
-            Some(true) => format!("{count} in order"),
+            Some(true) => format!("{count}, linearizable"),
             Some(false) => format!("{count}, not linearizable"),
-            None => format!("{count}, not known"),
+            None => format!("{count}, result unknown"),
         }
     }
 }
@@ -208,7 +208,7 @@ pub fn verdict(
         text: expectation.text.clone(),
         span: expectation.span,
         negated: expectation.negated,
-        reason: String::from("It is judged when the run has ended."),
+        reason: String::from("Linearizability is checked when the run ends."),
         ..Verdict::default()
     };
     let Some(checked) = checked else { return verdict };
@@ -231,12 +231,12 @@ pub fn verdict(
         if let Some(truncated) = run.truncated {
             verdict.basis = VerdictBasis::Truncated;
             verdict.at = None;
-            verdict.reason = undecided_reason(&truncated, "No client asked anything so far.");
+            verdict.reason = undecided_reason(&truncated, "No client had issued an operation yet.");
             return verdict;
         }
         verdict.holds = Some(false);
-        verdict.measured = String::from("no operation");
-        verdict.reason = String::from("No client asked anything, so there is nothing to judge.");
+        verdict.measured = String::from("no operations");
+        verdict.reason = String::from("No client issued an operation, so there is no history to check.");
         return verdict;
     };
     verdict.measured = reported.summary();

@@ -29,7 +29,7 @@ pub(super) fn describe_violation(
             time_of(culprit.return_ref)
         ),
         _ => format!(
-            "{} was answered at {}: {} of {key} {}",
+            "{} received a response at {}: {} of {key} {}",
             client_name(violation.culprit),
             time_of(culprit.return_ref),
             history.format_call(violation.culprit),
@@ -61,7 +61,7 @@ pub(super) fn describe_violation(
         && violation.counterexample.len() == 1
         && !violation.counterexample.iter().any(|at| written_value(at) == observed)
     {
-        return format!("{observation}, and nobody had written that.");
+        return format!("{observation}, but that value was never written.");
     }
     // Find the last operation that completed before the culprit began and implies a different
     // value.
@@ -76,13 +76,13 @@ pub(super) fn describe_violation(
     let last = before.max_by_key(|at| history.operations[**at as usize].return_time);
     let Some(last) = last else {
         let count = violation.counterexample.len();
-        return format!("{observation}, and no order of these {count} operations explains it.");
+        return format!("{observation}, and these {count} operations have no valid linearization.");
     };
     let operation = &history.operations[*last as usize];
     let time = time_of(operation.return_ref);
     if client_name(*last) == LOADER {
         return format!(
-            "{observation}, though {} was there from the start.",
+            "{observation}, although the key was preloaded by {}.",
             history.format_call(*last)
         );
     }
@@ -115,21 +115,21 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
         format!("{}'s {}", history.client_name(at), history.format_operation_with_keys(at))
     };
     let culprit = violation.culprit;
-    let observation = format!("{} was answered at {}", describe(culprit), time_of(culprit));
+    let observation = format!("{} completed at {}", describe(culprit), time_of(culprit));
     let others = || violation.counterexample.iter().copied().filter(|at| *at != culprit);
     // The last operation that completed before the culprit began.
     let completed = others().filter(|at| operation(*at).return_time < operation(culprit).call_time);
     let last = completed.max_by_key(|at| operation(*at).return_time);
     let after = last.map_or_else(String::new, |last| {
-        format!(" after {} had been at {}", describe(last), time_of(last))
+        format!(" after {} had completed at {}", describe(last), time_of(last))
     });
     // The last batch is the partially observed one.
     let is_batch = |at: &u32| operation(*at).is_batch() && violation.keys.len() > 1;
     let batch = others().rfind(|at| Some(*at) != last && is_batch(at));
     let batch = batch.or(Some(culprit).filter(is_batch));
     let atomicity_note = batch.map_or_else(String::new, |batch| match batch == culprit {
-        true => String::from(", which is one operation"),
-        false => format!(", and {} is one operation", describe(batch)),
+        true => String::from(", and must be atomic"),
+        false => format!(", and {} must be atomic", describe(batch)),
     });
     let mut keys: Vec<Symbol> = Vec::new();
     for access in violation.counterexample.iter().flat_map(|at| history.accesses_of(operation(*at)))
@@ -140,7 +140,8 @@ fn describe_multi_key(history: &History, violation: &Violation, trace: &Trace<Pr
     }
     let count = violation.counterexample.len();
     format!(
-        "{observation}{after}{atomicity_note}: no order of these {count} operations on {} explains it.",
+        "{observation}{after}{atomicity_note}: these {count} operations on {} have no valid \
+         linearization.",
         history.format_keys(&keys)
     )
 }

@@ -20,11 +20,11 @@ enum FaultKind {
     Power,
     Pause,
     Partition,
-    /// A link setting, by index.
+    /// A link setting, by its position in the list that `effects` builds.
     Link(usize),
-    /// A disk setting, by index.
+    /// A disk setting, by its position in the list that `effects` builds.
     Disk(usize),
-    /// A processing cost, by index.
+    /// A processing cost, by its position in the list that `effects` builds.
     NodeCost(usize),
     ClockSkew,
     ClockDrift,
@@ -207,7 +207,8 @@ fn effects(
             let mut all =
                 setting_effects(FaultKind::Disk, &targets_or_all(nodes(names)), &settings);
             // A failed write halts the process until it is restarted.
-            if settings[6] == Some(false) || settings[7] == Some(false) {
+            let [.., restores_capacity, restores_failure_rate] = settings;
+            if restores_capacity == Some(false) || restores_failure_rate == Some(false) {
                 let stopped = targets_or_all(nodes(names)).into_iter();
                 all.extend(stopped.map(|name| ((FaultKind::Power, name), false)));
             }
@@ -247,13 +248,13 @@ fn effects(
             moved.collect()
         }
         Command::Drift(names, drift) => each(FaultKind::ClockDrift, names, *drift == 0),
-        Command::Lab(TargetedCommand { cluster: of, keyword, command: lab_command, .. }) => {
+        Command::Lab(TargetedCommand { cluster, keyword, command: lab_command, .. }) => {
             let stand_for = |name: &str| -> Vec<String> {
                 let all = scenario.resolve_nodes(name).into_iter();
                 all.map(|name| name.rsplit_once('.').map_or(name, |(_, short)| short).into())
                     .collect()
             };
-            let is_target = |it: &&ClusterSpec| of.as_ref().is_none_or(|of| *of == it.name);
+            let is_target = |spec: &&ClusterSpec| cluster.as_ref().is_none_or(|name| *name == spec.name);
             let clusters = scenario.clusters.iter().filter(is_target);
             let restored: Vec<bool> = clusters
                 .filter_map(|it| {
@@ -263,7 +264,7 @@ fn effects(
             match restored.is_empty() {
                 true => Vec::new(),
                 false => {
-                    Vec::from([((FaultKind::Lab(keyword), of.clone()), restored.contains(&true))])
+                    Vec::from([((FaultKind::Lab(keyword), cluster.clone()), restored.contains(&true))])
                 }
             }
         }
@@ -295,13 +296,13 @@ fn effects(
 /// baseline.
 fn setting_effects(
     kind: fn(usize) -> FaultKind,
-    of: &[Option<String>],
+    targets: &[Option<String>],
     settings: &[Option<bool>],
 ) -> Vec<Effect> {
     let specified =
-        settings.iter().enumerate().filter_map(|(at, recovers)| Some((at, (*recovers)?)));
+        settings.iter().enumerate().filter_map(|(index, recovers)| Some((index, (*recovers)?)));
     specified
-        .flat_map(|(at, recovers)| of.iter().map(move |of| ((kind(at), of.clone()), recovers)))
+        .flat_map(|(index, recovers)| targets.iter().map(move |target| ((kind(index), target.clone()), recovers)))
         .collect()
 }
 

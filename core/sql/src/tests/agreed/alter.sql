@@ -1,4 +1,4 @@
--- ALTER TABLE, with indexes, checks, foreign keys and views that name columns by their places.
+-- ALTER TABLE, with indexes, checks, foreign keys and views that reference columns by position.
 
 create table t (id int primary key, a int unique, b int check (b > 0), c text unique, z int, check (a < 100));
 create table child (id int primary key, x int, c text references t (c) on delete cascade);

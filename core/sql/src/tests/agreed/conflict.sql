@@ -1,4 +1,4 @@
--- ON CONFLICT: what becomes of rows that are there already.
+-- INSERT ... ON CONFLICT: DO NOTHING and DO UPDATE.
 
 CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT UNIQUE, n INTEGER DEFAULT 3 CHECK (n >= 0));
 INSERT INTO t VALUES (2, 'b', 3), (3, 'z3', 8), (4, 'd', 6), (5, 'e', 6);

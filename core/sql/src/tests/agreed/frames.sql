@@ -1,4 +1,4 @@
--- Window functions: frames, FILTER, and windows with names.
+-- Window functions: frames, FILTER and named windows.
 
 CREATE TABLE t (id INTEGER PRIMARY KEY, g TEXT, v INTEGER, r DOUBLE PRECISION);
 INSERT INTO t VALUES (1, 'a', 10, 0.5), (2, 'a', 20, 1.5), (3, 'a', 20, NULL), (4, 'b', 5, 2.5), (5, 'b', NULL, 2.75), (6, 'b', 7, 3.5), (7, 'a', 50, 9), (8, 'b', NULL, 9.25), (9, 'c', 1, -3);

@@ -1,4 +1,4 @@
--- LATERAL, numbers from other columns, and DISTINCT ON.
+-- LATERAL, correlated generate_series and DISTINCT ON.
 
 CREATE TABLE u (id INTEGER PRIMARY KEY, name TEXT, n INTEGER);
 CREATE TABLE o (id INTEGER PRIMARY KEY, uid INTEGER, amount INTEGER, kind TEXT);

@@ -1,4 +1,4 @@
--- Indexes with a WHERE.
+-- Partial indexes.
 
 create table u (id int primary key, extra int, mail text, gone int, n int);
 insert into u values (1, 0, 'a', null, 1), (2, 0, 'a', 1, 1), (3, 0, 'a', 2, 1);

@@ -1,4 +1,4 @@
--- WITH RECURSIVE: rows that follow from others.
+-- Recursive common table expressions (WITH RECURSIVE).
 
 CREATE TABLE staff (id INTEGER PRIMARY KEY, boss INTEGER, name TEXT);
 INSERT INTO staff VALUES (1, NULL, 'Ann'), (2, 1, 'Bob'), (3, 1, 'Cid'), (4, 2, 'Dot'), (5, 4, 'Eve'), (6, 3, 'Fay'), (7, 9, 'Gus'), (9, 7, 'Hal');

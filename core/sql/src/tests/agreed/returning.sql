@@ -1,4 +1,4 @@
--- RETURNING: what a change gives back.
+-- RETURNING on INSERT, UPDATE and DELETE.
 
 CREATE TABLE t (id INTEGER PRIMARY KEY, code TEXT UNIQUE, n INTEGER DEFAULT 3 CHECK (n >= 0));
 INSERT INTO t (id, code) VALUES (1, 'a'), (2, 'b'), (3, NULL) RETURNING *;

@@ -1,4 +1,4 @@
--- DEFAULT, rows that are compared, ANY and ALL, and a table alone.
+-- DEFAULT, row comparisons, ANY and ALL, and the TABLE command.
 
 CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER DEFAULT 7, b TEXT DEFAULT 'x');
 INSERT INTO t VALUES (1, DEFAULT, 'y'), (2, 5, DEFAULT), (3, NULL, 'z') RETURNING *;

@@ -1,4 +1,4 @@
--- UPDATE … FROM and DELETE … USING: rows are chosen and changed by others.
+-- UPDATE ... FROM and DELETE ... USING.
 
 CREATE TABLE t (id INTEGER PRIMARY KEY, a INTEGER, b TEXT);
 CREATE TABLE o (tid INTEGER, n INTEGER, kind TEXT);

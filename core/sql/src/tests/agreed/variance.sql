@@ -1,4 +1,4 @@
--- Variance and standard deviation, to the last digit for exact numbers.
+-- Variance and standard deviation, at full precision for integer and NUMERIC inputs.
 
 create table t (id int primary key, g int, n numeric(12, 3), r double precision);
 insert into t select i, i % 4, i * i * 1.007, 1000000000 + i * 0.5 from generate_series(1, 41) as i;

@@ -1,4 +1,4 @@
--- Numbers at the ends of their types.
+-- Numeric edge cases: integer overflow, NaN and infinities.
 
 SELECT 2147483647 + 1;
 -- !

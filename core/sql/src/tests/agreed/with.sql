@@ -1,4 +1,4 @@
--- WITH before a change.
+-- WITH clauses on INSERT, UPDATE and DELETE.
 
 CREATE TABLE t (id INTEGER PRIMARY KEY, v INTEGER);
 WITH s AS (SELECT g FROM generate_series(1, 3) AS g) INSERT INTO t SELECT g, g * 10 FROM s RETURNING *;

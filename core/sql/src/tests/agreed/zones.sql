@@ -1,4 +1,4 @@
--- TIMESTAMPTZ in a session whose zone is UTC.
+-- TIMESTAMPTZ with the session time zone set to UTC.
 
 create table e (at timestamp with time zone primary key, plain timestamp);
 insert into e values ('2024-03-01 01:30+02', '2024-03-01 01:30+02'), ('2024-03-01T00:00:00Z', '2024-03-01'), ('2024-03-01 10:00:00.25 -0330', null);

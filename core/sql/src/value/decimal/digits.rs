@@ -85,9 +85,9 @@ pub(super) fn product(one: &[u32], other: &[u32]) -> Digits {
     let mut result = vec![0; one.len() + other.len()];
     for (pos, digit) in one.iter().enumerate() {
         let mut carry = 0;
-        for (by, other) in other.iter().enumerate() {
-            carry += u64::from(*digit) * u64::from(*other) + u64::from(result[pos + by]);
-            result[pos + by] = (carry % BASE) as u32;
+        for (offset, other) in other.iter().enumerate() {
+            carry += u64::from(*digit) * u64::from(*other) + u64::from(result[pos + offset]);
+            result[pos + offset] = (carry % BASE) as u32;
             carry /= BASE;
         }
         result[pos + other.len()] = carry as u32;
@@ -95,26 +95,26 @@ pub(super) fn product(one: &[u32], other: &[u32]) -> Digits {
     trimmed(result)
 }
 
-pub(super) fn mul_pow10(digits: &[u32], by: usize) -> Digits {
-    let mut result = vec![0; by / LIMB_DIGITS];
-    result.extend(product(digits, &[10_u32.pow((by % LIMB_DIGITS) as u32)]));
+pub(super) fn mul_pow10(digits: &[u32], exponent: usize) -> Digits {
+    let mut result = vec![0; exponent / LIMB_DIGITS];
+    result.extend(product(digits, &[10_u32.pow((exponent % LIMB_DIGITS) as u32)]));
     trimmed(result)
 }
 
 /// A zero divisor yields quotient 0.
-pub(super) fn div_rem(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
-    if let [by] = by {
-        return div_rem_limb(digits, *by);
+pub(super) fn div_rem(digits: &[u32], divisor: &[u32]) -> (Digits, Digits) {
+    if let [divisor] = divisor {
+        return div_rem_limb(digits, *divisor);
     }
-    if by.is_empty() || compare(digits, by).is_lt() {
+    if divisor.is_empty() || compare(digits, divisor).is_lt() {
         return (Digits::new(), digits.to_vec());
     }
-    // Knuth's Algorithm D (TAOCP 4.3.1): after normalization, each guess is at most two too high.
-    let normalizer = (BASE / (u64::from(by[by.len() - 1]) + 1)) as u32;
-    let (mut remainder, by) = (product(digits, &[normalizer]), product(by, &[normalizer]));
-    let width = by.len();
+    // Knuth's Algorithm D (TAOCP 4.3.1): after normalization, an estimate is at most 2 too high.
+    let normalizer = (BASE / (u64::from(divisor[divisor.len() - 1]) + 1)) as u32;
+    let (mut remainder, divisor) = (product(digits, &[normalizer]), product(divisor, &[normalizer]));
+    let width = divisor.len();
     remainder.resize(digits.len() + 1, 0);
-    let (first, second) = (u64::from(by[width - 1]), u64::from(by[width - 2]));
+    let (first, second) = (u64::from(divisor[width - 1]), u64::from(divisor[width - 2]));
     let mut quotient = vec![0; remainder.len() - width];
     for pos in (0..quotient.len()).rev() {
         let upper =
@@ -128,11 +128,11 @@ pub(super) fn div_rem(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
                 break;
             }
         }
-        if !sub_mul(&mut remainder[pos..=pos + width], &by, guess) {
+        if !sub_mul(&mut remainder[pos..=pos + width], &divisor, guess) {
             // Still one too high: add the divisor back.
             guess -= 1;
             let mut carry = 0;
-            for (digit, more) in remainder[pos..=pos + width].iter_mut().zip(by.iter().chain(&[0]))
+            for (digit, more) in remainder[pos..=pos + width].iter_mut().zip(divisor.iter().chain(&[0]))
             {
                 carry += u64::from(*digit) + u64::from(*more);
                 *digit = (carry % BASE) as u32;
@@ -144,10 +144,10 @@ pub(super) fn div_rem(digits: &[u32], by: &[u32]) -> (Digits, Digits) {
     (trimmed(quotient), div_rem_limb(&trimmed(remainder), normalizer).0)
 }
 
-/// Subtracts `by * quotient` in place; returns false on underflow.
-fn sub_mul(remainder: &mut [u32], by: &[u32], quotient: u64) -> bool {
+/// Subtracts `divisor * quotient` in place; returns false on underflow.
+fn sub_mul(remainder: &mut [u32], divisor: &[u32], quotient: u64) -> bool {
     let mut borrow = 0;
-    for (digit, less) in remainder.iter_mut().zip(by.iter().chain(&[0])) {
+    for (digit, less) in remainder.iter_mut().zip(divisor.iter().chain(&[0])) {
         borrow += u64::from(*less) * quotient;
         let less = borrow % BASE;
         borrow /= BASE;
@@ -160,12 +160,12 @@ fn sub_mul(remainder: &mut [u32], by: &[u32], quotient: u64) -> bool {
     borrow == 0
 }
 
-fn div_rem_limb(digits: &[u32], by: u32) -> (Digits, Digits) {
+fn div_rem_limb(digits: &[u32], divisor: u32) -> (Digits, Digits) {
     let (mut quotient, mut remainder) = (digits.to_vec(), 0);
     for digit in quotient.iter_mut().rev() {
         let upper = remainder * BASE + u64::from(*digit);
-        *digit = (upper / u64::from(by)) as u32;
-        remainder = upper % u64::from(by);
+        *digit = (upper / u64::from(divisor)) as u32;
+        remainder = upper % u64::from(divisor);
     }
     (trimmed(quotient), from_u128(remainder.into()))
 }
@@ -193,15 +193,15 @@ mod tests {
     fn division_round_trips() {
         let mut rng = Rng::derive(7, 0);
         for _ in 0..50_000 {
-            let (number, by) = (random_digits(&mut rng, 9), random_digits(&mut rng, 6));
-            if by.is_empty() {
+            let (number, divisor) = (random_digits(&mut rng, 9), random_digits(&mut rng, 6));
+            if divisor.is_empty() {
                 continue;
             }
-            let (quotient, remainder) = div_rem(&number, &by);
-            assert!(compare(&remainder, &by).is_lt(), "{number:?} by {by:?}");
-            assert_eq!(sum(&product(&quotient, &by), &remainder), number, "{number:?} by {by:?}");
-            let result = sum(&number, &by);
-            assert_eq!(difference(&result, &by), number);
+            let (quotient, remainder) = div_rem(&number, &divisor);
+            assert!(compare(&remainder, &divisor).is_lt(), "{number:?} / {divisor:?}");
+            assert_eq!(sum(&product(&quotient, &divisor), &remainder), number, "{number:?} / {divisor:?}");
+            let result = sum(&number, &divisor);
+            assert_eq!(difference(&result, &divisor), number);
         }
     }
 

@@ -10,6 +10,7 @@ mod text;
 
 pub use round::RoundingMode;
 
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use crate::limits;
 use crate::operator::BinaryOp;
@@ -21,7 +22,7 @@ use digits::Digits;
 
 #[derive(Clone, Debug)]
 pub enum Decimal {
-    /// Mantissa and scale.
+    /// The mantissa fits in 64 bits.
     Short(i64, u16),
     Long(Rc<Long>),
 }
@@ -39,8 +40,9 @@ fn pow10(power: usize) -> Option<i128> {
 
 fn overflow_error() -> SqlError {
     let max_digits = limits::MAX_NUMERIC_DIGITS;
-    SqlError::new(format!(
-        "this number has more than {max_digits} digits before or behind its point"
+    SqlError::new(SqlState::NumericValueOutOfRange, format!(
+        "value overflows numeric format: more than {max_digits} digits before or after the \
+         decimal point"
     ))
 }
 
@@ -134,24 +136,24 @@ impl Decimal {
             BinaryOp::Multiply => one.try_mul(other),
             BinaryOp::Divide => one.divide(other),
             BinaryOp::Modulo => one.remainder(other),
-            _ => Err(SqlError::new(format!("{} takes whole numbers", infix.symbol()))),
+            _ => Err(SqlError::new(SqlState::UndefinedFunction, format!("operator {} requires integer operands", infix.symbol()))),
         }
     }
 
     /// Both mantissas at the larger scale, if they fit in 128 bits.
     fn align(&self, other: &Self) -> Option<(i128, i128, usize)> {
-        let (Self::Short(one, scale), Self::Short(other, next)) = (self, other) else {
+        let (Self::Short(one, scale), Self::Short(right, next)) = (self, other) else {
             return None;
         };
-        let (one, other) = (i128::from(*one), i128::from(*other));
+        let (one, right) = (i128::from(*one), i128::from(*right));
         let max_scale = usize::from(*scale.max(next));
         if scale == next {
-            return Some((one, other, max_scale));
+            return Some((one, right, max_scale));
         }
         let rescale = |mantissa: i128, scale: u16| {
             mantissa.checked_mul(pow10(max_scale - usize::from(scale))?)
         };
-        Some((rescale(one, *scale)?, rescale(other, *next)?, max_scale))
+        Some((rescale(one, *scale)?, rescale(right, *next)?, max_scale))
     }
 
     fn align_digits(&self, other: &Self) -> (Digits, Digits, usize) {
@@ -161,8 +163,8 @@ impl Decimal {
     }
 
     pub fn try_add(&self, other: &Self) -> SqlResult<Self> {
-        if let Some((one, other, scale)) = self.align(other)
-            && let Some(sum) = one.checked_add(other)
+        if let Some((one, right, scale)) = self.align(other)
+            && let Some(sum) = one.checked_add(right)
         {
             return Self::new(sum, scale);
         }
@@ -183,8 +185,8 @@ impl Decimal {
 
     fn try_mul(&self, other: &Self) -> SqlResult<Self> {
         let scale = self.scale() + other.scale();
-        if let (Self::Short(one, _), Self::Short(other, _)) = (self, other) {
-            return Self::new(i128::from(*one) * i128::from(*other), scale);
+        if let (Self::Short(one, _), Self::Short(right, _)) = (self, other) {
+            return Self::new(i128::from(*one) * i128::from(*right), scale);
         }
         let magnitude = digits::product(&self.digits(), &other.digits());
         Self::from_digits(self.is_negative() != other.is_negative(), magnitude, scale)
@@ -194,15 +196,15 @@ impl Decimal {
 impl Ord for Decimal {
     /// Compares numerically: 1.0 equals 1.00.
     fn cmp(&self, other: &Self) -> Ordering {
-        if let Some((one, other, _)) = self.align(other) {
-            return one.cmp(&other);
+        if let Some((one, right, _)) = self.align(other) {
+            return one.cmp(&right);
         }
         match (self.is_negative(), other.is_negative()) {
             (true, false) => Ordering::Less,
             (false, true) => Ordering::Greater,
             (negative, _) => {
-                let (one, other, _) = self.align_digits(other);
-                let order = digits::compare(&one, &other);
+                let (one, right, _) = self.align_digits(other);
+                let order = digits::compare(&one, &right);
                 if negative { order.reverse() } else { order }
             }
         }

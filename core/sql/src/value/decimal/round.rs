@@ -1,6 +1,7 @@
 //! Decimal rounding.
 
 use super::{Decimal, digits, pow10};
+use crate::SqlState;
 use crate::error::{SqlError, SqlResult};
 use alloc::format;
 
@@ -14,7 +15,7 @@ pub enum RoundingMode {
 }
 
 impl Decimal {
-    /// Rounds to `to` decimal places; negative values round left of the point.
+    /// Rounds to `places` decimal places; negative values round left of the decimal point.
     pub fn rounded(&self, to: i64, mode: RoundingMode) -> SqlResult<Self> {
         let scale = usize::try_from(to).unwrap_or(0);
         let dropped = self.scale() as i64 - to;
@@ -59,9 +60,9 @@ impl Decimal {
         let integer_digits = digits::digit_count(&fit.digits()) as i64 - fit.scale() as i64;
         let max_integer_digits = i64::from(precision) - i64::from(scale);
         if !fit.is_zero() && integer_digits > max_integer_digits {
-            let message = format!("{self} does not fit into NUMERIC({precision}, {scale})");
-            return Err(SqlError::new(message).hint(format!(
-                "it holds what is less than 10 to the power of {max_integer_digits}"
+            let message = format!("numeric field overflow: {self} does not fit NUMERIC({precision}, {scale})");
+            return Err(SqlError::new(SqlState::NumericValueOutOfRange, message).hint(format!(
+                "the absolute value must be less than 10^{max_integer_digits}"
             )));
         }
         Ok(fit)

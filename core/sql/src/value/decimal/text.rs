@@ -50,6 +50,7 @@ impl Decimal {
         let scale = fraction.len() as i64 - i64::from(exponent);
         let max_digits = limits::MAX_NUMERIC_DIGITS as i64;
         let digits = whole.len() as i64 + fraction.len() as i64;
+        // A loose bound that avoids huge allocations; `from_digits` enforces the exact limit.
         if digits > 3 * max_digits || scale.abs() > 2 * max_digits {
             return Err(overflow_error());
         }
@@ -63,7 +64,7 @@ impl Decimal {
     /// The nearest double, possibly infinite.
     #[must_use]
     pub fn to_f64(&self) -> f64 {
-        // Both operands are exact, so the quotient is correctly rounded.
+        // Up to 2^53 and 10^22 both operands are exact, so the quotient is correctly rounded.
         if let Self::Short(mantissa, scale @ ..=22) = self
             && mantissa.unsigned_abs() < 1 << 53
         {

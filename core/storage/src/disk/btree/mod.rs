@@ -25,7 +25,6 @@ use pool::BufferPool;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BtreeConfig {
-    /// Page size in bytes.
     pub page: u32,
     /// Buffer pool size in bytes.
     pub cache: u64,
@@ -38,7 +37,6 @@ pub struct BtreeConfig {
 struct BatchInfo {
     /// Highest WAL sequence number in the batch.
     log: Option<u32>,
-    /// Whether the batch contains a checkpoint step.
     step: bool,
     superblock: Option<Superblock>,
 }
@@ -54,7 +52,6 @@ pub struct Btree {
     next_file: u32,
     superblock: Superblock,
     checkpoint: Option<Checkpoint>,
-    /// A checkpoint step is in flight.
     busy: bool,
     waiting: PendingReads,
     /// Key range and parent height of each page being read, for validation.
@@ -63,7 +60,6 @@ pub struct Btree {
     /// The batch being assembled.
     batch: BatchInfo,
     stalled: VecDeque<Task>,
-    /// Files that are to be deleted.
     garbage: Vec<FileChange>,
 }
 
@@ -86,7 +82,7 @@ impl Btree {
         if newest.is_none() {
             pool.put(Rc::new(Page::leaf(0, (0, Key::MAX), config.page)), true);
         }
-        let mut bytes_read = 32;
+        let mut bytes_read = Superblock::BYTES;
         // Redo in-place writes that may not have completed.
         for block in superblock.journal.into_iter().flat_map(|file| files.intact_prefix(file)) {
             if let Block::Page(page) = block {
@@ -353,6 +349,7 @@ impl Btree {
         self.batch.log = self.log.flush(out).or(self.batch.log);
         let log = self.next_file;
         self.log.rotate(log);
+        // One file for the new WAL segment and one for the journal.
         self.next_file += 2;
         if self.bugs.early_wal_truncation {
             self.log.truncate_before(log, &mut self.garbage);
@@ -375,7 +372,6 @@ impl Btree {
         &self.pool
     }
 
-    /// The root page and the page count.
     #[must_use]
     pub fn extent(&self) -> (PageId, u32) {
         (self.root_page, self.next_page)
@@ -397,13 +393,12 @@ impl Btree {
         self.checkpoint.as_ref()
     }
 
-    /// How many writes wait.
     #[must_use]
     pub fn stalled(&self) -> usize {
         self.stalled.len()
     }
 
-    /// How many bytes the log has since the last checkpoint began.
+    /// WAL bytes written since the last checkpoint began.
     #[must_use]
     pub fn log_bytes(&self) -> u64 {
         self.log.bytes

@@ -6,13 +6,13 @@ use alloc::vec::Vec;
 /// Block number in the page file.
 pub type PageId = u32;
 
-/// How many bytes a child takes in its parent.
+/// Size of a separator key and child pointer in an inner page.
 const CHILD_BYTES: usize = 24;
 const HEADER_BYTES: u64 = 32;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PageKind {
-    /// Entries in the order of their keys.
+    /// Sorted by key.
     Leaf(Vec<Entry>),
     /// Children with their inclusive lower bounds.
     Inner(Vec<(Key, PageId)>),
@@ -39,12 +39,17 @@ pub struct Superblock {
     pub number: u32,
     pub root_page: PageId,
     pub next_page: PageId,
-    /// The first file of the log that is still needed.
+    /// Recovery replays the WAL from this segment.
     pub log: u32,
     /// Highest sequence number covered by the checkpoint.
     pub seq: u32,
-    /// The file with copies of the pages that this checkpoint has changed.
+    /// The doublewrite file, which holds copies of this checkpoint's pages.
     pub journal: Option<u32>,
+}
+
+impl Superblock {
+    /// On-disk size.
+    pub const BYTES: u64 = 32;
 }
 
 impl Page {

@@ -23,9 +23,8 @@ pub struct BufferPool {
     hand: PageId,
     /// In pages.
     capacity: usize,
-    /// How many pages are dirty.
     pub dirty: usize,
-    /// How many pages the checkpoint under way writes.
+    /// Number of pages that the current checkpoint is writing.
     pub writing: usize,
 }
 

@@ -2,6 +2,7 @@
 
 use super::super::entry::Key;
 use alloc::vec::Vec;
+use shardlab_base::hash::mix;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct BloomFilter {
@@ -9,11 +10,9 @@ pub struct BloomFilter {
     probes: u32,
 }
 
+/// One step of SplitMix64.
 fn hash_key(key: Key) -> u64 {
-    let mut bits = key.wrapping_add(0x9e37_79b9_7f4a_7c15);
-    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    bits ^ (bits >> 31)
+    mix(key.wrapping_add(0x9e37_79b9_7f4a_7c15))
 }
 
 impl BloomFilter {

@@ -20,7 +20,6 @@ pub struct Job {
     pub output: SortedRun,
     /// For a flush, the first WAL segment still needed afterwards.
     pub log: Option<u32>,
-    /// An I/O is in flight.
     pub busy: bool,
     /// A durable manifest references the output.
     pub installed: bool,
@@ -50,7 +49,7 @@ impl Job {
         }
     }
 
-    /// Flushes a memtable whose WAL ends before segment `log`.
+    /// Flushes a memtable whose WAL ends before `first_wal_segment`.
     pub fn flush(
         entries: &[Entry],
         log: u32,
@@ -81,6 +80,7 @@ impl Job {
                 reads.push_back(BlockRead { id: 0, from, count, bytes });
             }
         }
+        // Until the merge, assume that the output is as large as the input.
         Self { reads, total_bytes: total_bytes * 2, ..Self::new(Some(plan), None) }
     }
 
@@ -136,9 +136,10 @@ impl Job {
         let mut entries = core::mem::take(&mut self.input_entries);
         sort_and_keep_newest(&mut entries);
         if let Some(plan) = &self.plan {
+            let (_, bugs) = options;
             let keep = |entry: &Entry| {
                 entry.len.is_some()
-                    || !options.1.early_tombstone_drop && levels.may_exist_below(entry.key, plan)
+                    || !bugs.early_tombstone_drop && levels.may_exist_below(entry.key, plan)
             };
             entries.retain(keep);
         }
@@ -151,7 +152,7 @@ impl Job {
         Some(chunk)
     }
 
-    /// True if it has nothing more to read or write but the manifest.
+    /// Whether all table I/O has been issued, leaving only the manifest update.
     #[must_use]
     pub fn is_written(&self) -> bool {
         self.reads.is_empty() && self.chunks.is_empty()

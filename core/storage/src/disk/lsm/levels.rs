@@ -26,7 +26,6 @@ pub struct Levels {
 #[derive(Clone, Debug)]
 pub struct CompactionPlan {
     pub inputs: Vec<Rc<SsTable>>,
-    /// Source level.
     pub from: usize,
 }
 
@@ -119,7 +118,7 @@ impl Levels {
         others.any(|table| table.overlaps(key, key))
     }
 
-    /// Puts a run on top of level 0.
+    /// Adds `run` as the newest run of level 0.
     pub fn apply_flush(&mut self, run: SortedRun) {
         if self.runs.is_empty() {
             self.runs.push(Vec::new());

@@ -76,8 +76,8 @@ pub struct Lsm {
     in_flight: VecDeque<BatchInfo>,
     /// The batch being assembled.
     batch: BatchInfo,
+    /// Writes blocked by a write stall, with their operation IDs.
     stalled: VecDeque<(u32, StorageOp)>,
-    /// Files that are to be deleted.
     garbage: Vec<FileChange>,
 }
 
@@ -391,13 +391,12 @@ impl Lsm {
         self.jobs[FLUSH].as_ref().map(|job| (job.done_bytes, job.total_bytes))
     }
 
-    /// How many writes wait.
     #[must_use]
     pub fn stalled(&self) -> usize {
         self.stalled.len()
     }
 
-    /// How many bytes the log has since the memtable began.
+    /// WAL bytes written for the active memtable.
     #[must_use]
     pub fn log_bytes(&self) -> u64 {
         self.log.bytes

@@ -6,6 +6,10 @@ use super::bloom::BloomFilter;
 use alloc::rc::Rc;
 use alloc::vec::Vec;
 
+/// Modelled sizes in footers and manifests: the fixed header, and each key, address or length.
+const HEADER_BYTES: u64 = 32;
+const FIELD_BYTES: u64 = 8;
+
 /// SSTable metadata, stored in the footer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SsTable {
@@ -79,7 +83,7 @@ impl SsTable {
 
     #[must_use]
     pub fn footer_bytes(&self) -> u64 {
-        32 + self.index.len() as u64 * 8 + self.filter.bytes()
+        HEADER_BYTES + self.index.len() as u64 * FIELD_BYTES + self.filter.bytes()
     }
 
     #[must_use]
@@ -100,7 +104,7 @@ impl SsTable {
 pub struct Manifest {
     /// Recovery uses the highest number.
     pub number: u32,
-    /// The first file of the log that is still needed.
+    /// Recovery replays the WAL from this segment.
     pub log: u32,
     /// Upper bound on the sequence numbers in the tables.
     pub seq: u32,
@@ -111,6 +115,7 @@ pub struct Manifest {
 impl Manifest {
     #[must_use]
     pub fn bytes(&self) -> u64 {
-        32 + self.levels.iter().flatten().map(|run| 8 + run.len() as u64 * 8).sum::<u64>()
+        let run_bytes = |run: &Vec<BlockAddr>| (1 + run.len() as u64) * FIELD_BYTES;
+        HEADER_BYTES + self.levels.iter().flatten().map(run_bytes).sum::<u64>()
     }
 }

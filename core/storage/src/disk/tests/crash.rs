@@ -71,13 +71,13 @@ fn check(
         };
         if !allowed.permits(key, found) {
             let acked = allowed.acked.get(&key);
-            return Err(format!("key {key} is {found:?}, and was acknowledged as {acked:?}"));
+            return Err(format!("key {key}: recovered {found:?}, but {acked:?} was acknowledged"));
         }
         recovered.extend(found.map(|entry| (key, entry)));
     }
     let all = StorageResponse::Scanned(recovered.values().copied().collect());
     if driver.execute(StorageOp::Scan(0, KEYS), &mut rng) != all {
-        return Err(String::from("a scan differs from reads"));
+        return Err(String::from("the scan disagrees with the point reads"));
     }
     driver.acked = recovered;
     Ok(driver)
@@ -107,8 +107,8 @@ fn crashes(
         let bits = rng.next_u64();
         let mut images: Vec<Files> = Vec::from([crash_image(&driver, |_| WriteOutcome::Lost)]);
         for this in 0..changes {
-            // This write is torn after an intact prefix, the only one lost, or the only one
-            // applied.
+            // Three images: the target write is torn after an intact prefix, is the only one lost,
+            // or is the only one applied.
             images.push(crash_image(&driver, |at| match at.cmp(&this) {
                 std::cmp::Ordering::Less => WriteOutcome::Applied,
                 std::cmp::Ordering::Equal => WriteOutcome::Torn,
@@ -121,6 +121,7 @@ fn crashes(
                 if at == this { WriteOutcome::Applied } else { WriteOutcome::Lost }
             }));
         }
+        // One more image with a random outcome per write, drawn from two bits each.
         images.push(crash_image(&driver, |at| {
             [WriteOutcome::Applied, WriteOutcome::Torn, WriteOutcome::Lost]
                 [(bits >> (at % 31 * 2) & 3) as usize % 3]
@@ -129,7 +130,7 @@ fn crashes(
             count += 1;
             let recovered = match check(config, bugs, files, &allowed) {
                 Ok(driver) => driver,
-                Err(error) => return (count, Some(format!("step {step}, try {number}: {error}"))),
+                Err(error) => return (count, Some(format!("step {step}, image {number}: {error}"))),
             };
             // Continue after recovery and crash again.
             if number % 5 == step as usize % 5 {
@@ -151,7 +152,7 @@ fn crashes(
                 for files in [crash_image(&driver, |_| WriteOutcome::Lost), half] {
                     count += 1;
                     if let Err(error) = check(config, bugs, files, &allowed) {
-                        let error = format!("step {step}, try {number}, again: {error}");
+                        let error = format!("step {step}, image {number}, second crash: {error}");
                         return (count, Some(error));
                     }
                 }
@@ -232,6 +233,6 @@ fn detects_planted_durability_bugs() {
         (btree, no_journal),
     ] {
         let (_, error) = crashes(config, bugs, 1, 1_200);
-        assert!(error.is_some(), "{bugs:?} is found");
+        assert!(error.is_some(), "{bugs:?} was not detected");
     }
 }

@@ -51,7 +51,7 @@ impl Driver {
         self.reads.extend(out.reads);
         self.events.extend(out.events);
         for (op_id, answer, _) in out.responses {
-            assert!(self.pending.remove(&op_id).is_some(), "each operation is answered once");
+            assert!(self.pending.remove(&op_id).is_some(), "duplicate or unsolicited response");
             if let StorageResponse::Written(entry) = answer {
                 let before = self.acked.insert(entry.key, entry);
                 assert!(before.is_none_or(|before| before.seq < entry.seq));
@@ -94,8 +94,8 @@ impl Driver {
         while left > 0 && (self.complete_read(rng) || self.complete_write()) {
             left -= 1;
         }
-        assert!(left > 0, "the engine comes to rest");
-        assert!(self.pending.is_empty(), "nothing is forgotten: {:?}", self.pending);
+        assert!(left > 0, "the engine did not become idle");
+        assert!(self.pending.is_empty(), "operations never completed: {:?}", self.pending);
     }
 
     pub(super) fn execute(&mut self, op: StorageOp, rng: &mut Rng) -> StorageResponse {
@@ -108,7 +108,7 @@ impl Driver {
             left -= 1;
             assert!(
                 left > 0 && (self.complete_read(rng) || self.complete_write()),
-                "{op:?} is answered"
+                "{op:?} did not complete"
             );
         }
     }

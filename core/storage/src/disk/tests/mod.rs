@@ -10,8 +10,14 @@ use super::{btree, lsm};
 /// Small enough that a few hundred writes fill levels and split pages.
 pub(crate) fn configs() -> [(&'static str, EngineConfig); 3] {
     let lsm = |compaction| {
-        let (memtable, fanout, filter, block, cache) = (400, 3, 10, 120, 600);
-        EngineConfig::Lsm(lsm::LsmConfig { compaction, memtable, fanout, filter, block, cache })
+        EngineConfig::Lsm(lsm::LsmConfig {
+            compaction,
+            memtable: 400,
+            fanout: 3,
+            filter: 10,
+            block: 120,
+            cache: 600,
+        })
     };
     let btree = btree::BtreeConfig { page: 256, cache: 2_048, log: 1_500 };
     [

@@ -47,7 +47,7 @@ fn run_workload(
         };
         let answer = driver.execute(op, &mut rng);
         if answer != expected {
-            let mismatch = format!("step {step}, {op:?}: {answer:?}, not {expected:?}");
+            let mismatch = format!("step {step}, {op:?}: expected {expected:?}, found {answer:?}");
             return (Some(mismatch), driver.events);
         }
     }
@@ -67,8 +67,9 @@ fn sequential_ops_match_model() {
                 (EngineConfig::Btree(_), BackgroundEvent::Checkpointed(pages)) => *pages > 1,
                 _ => false,
             };
-            let times = work.iter().filter(|work| deep(work)).count();
-            assert!(seed % 3 < 2 || times > 5, "{name}, seed {seed}: {times} times");
+            let times = work.iter().filter(|event| deep(event)).count();
+            // The largest key space must exercise compaction below L0 or multi-page checkpoints.
+            assert!(seed % 3 < 2 || times > 5, "{name}, seed {seed}: only {times} nontrivial jobs");
         }
     }
 }
@@ -113,10 +114,10 @@ fn reads_among_writes_see_what_was_acknowledged_or_later() {
                     };
                     let (_, floor) = floors.swap_remove(at);
                     let StorageResponse::Found(found) = answer else {
-                        panic!("a read finds something")
+                        panic!("expected a `Found` response to a get")
                     };
                     if let (Some(floor), Some(found)) = (floor, found) {
-                        assert!(found.seq >= floor.seq, "{name} {seed}: {found:?}, not {floor:?}");
+                        assert!(found.seq >= floor.seq, "{name} {seed}: {found:?} is older than {floor:?}");
                     }
                 }
             }

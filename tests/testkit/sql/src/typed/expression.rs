@@ -1,33 +1,33 @@
 //! Generates typed expressions from templates. No expression can fail at run time.
 //!
-//! Placeholders: `$w` integer, `$e` numeric, `$t` text, `$d` date, `$m` timestamp, `$c` condition
+//! Placeholders: `$i` integer, `$n` numeric, `$t` text, `$d` date, `$m` timestamp, `$c` condition
 //! and `$o` comparison operator. `$x`, `$v` and `$l` are an expression, a column and a literal of
 //! the template's own type.
 
 use super::{ExprType, PARTIAL_INDEX_PREDICATES, Scope, StatementGenerator};
 
 const GENERIC_TEMPLATES: &str = "coalesce($x, $x); nullif($x, $x); greatest($x, $x); least($x, $x, $x); CASE WHEN $c THEN $x ELSE $x END; \
-    CASE $w WHEN $w THEN $x WHEN $w THEN $x END";
+    CASE $i WHEN $i THEN $x WHEN $i THEN $x END";
 
-const CONDITIONS: &str = "$v = $l; $v $o $l; $l $o $v; $x $o $x; $v = $v; $w $o $e; $d $o $m; $v IS NULL; $x IS NOT NULL; \
+const CONDITIONS: &str = "$v = $l; $v $o $l; $l $o $v; $x $o $x; $v = $v; $i $o $n; $d $o $m; $v IS NULL; $x IS NOT NULL; \
     $v IN ($l, $l, $l); $x NOT IN ($l, $x); $v BETWEEN $l AND $l; $x NOT BETWEEN $x AND $x; $x IS DISTINCT FROM $x; \
-    $v IS NOT DISTINCT FROM $v; $t LIKE 'a%'; $t NOT ILIKE '%b'; ($v, $w) $o ($l, $w); ($c OR $c); ($c OR $c); ($c AND $c); \
+    $v IS NOT DISTINCT FROM $v; $t LIKE 'a%'; $t NOT ILIKE '%b'; ($v, $i) $o ($l, $i); ($c OR $c); ($c OR $c); ($c AND $c); \
     NOT ($c); ($c) IS NOT TRUE";
 
 impl ExprType {
     fn templates(self) -> &'static str {
         match self {
             Self::Integer => {
-                "($w + $w); ($w - $w * 2); ($w / nullif($w, 0)); ($w % 3); abs($w); (- $w); length($t); \
-                ($d - $d); CAST($e AS int); ($c)::int"
+                "($i + $i); ($i - $i * 2); ($i / nullif($i, 0)); ($i % 3); abs($i); (- $i); length($t); \
+                ($d - $d); CAST($n AS int); ($c)::int"
             }
             Self::Numeric => {
-                "($e + $w); ($e * 1.5); round($e / 3, 2); ($e % 2); floor($e); round($e); $w::numeric; \
-                extract(hour FROM $m); extract(dow FROM $d); coalesce($w, $e)"
+                "($n + $i); ($n * 1.5); round($n / 3, 2); ($n % 2); floor($n); round($n); $i::numeric; \
+                extract(hour FROM $m); extract(dow FROM $d); coalesce($i, $n)"
             }
             Self::Text => {
-                "($t || $t); ($t || $w); upper($t); substr($t, 2); replace($t, 'a', $t); $d::text; $m::text; \
-                concat($t, $w); ($m - $m)::text"
+                "($t || $t); ($t || $i); upper($t); substr($t, 2); replace($t, 'a', $t); $d::text; $m::text; \
+                concat($t, $i); ($m - $m)::text"
             }
             Self::Date => "($d + 1); ($d - 30); $m::date; ($d + interval '1 year')::date",
             Self::Timestamp => {
@@ -50,12 +50,13 @@ impl StatementGenerator {
             }
         };
         let value = if self.chance(10) { "NULL".into() } else { self.expand(values, ty, &[], 0) };
+        // NULL and quoted literals need a cast to have a type.
         if value.starts_with(['N', '\'']) { format!("{value}::{type_name}") } else { value }
     }
 
     pub(super) fn column(&mut self, ty: ExprType, scope: &Scope) -> String {
-        let candidates: Vec<_> = scope.iter().filter(|it| it.1 == ty).collect();
-        if candidates.is_empty() { self.literal(ty) } else { self.choose(&candidates).0.clone() }
+        let candidates: Vec<_> = scope.iter().filter(|(_, column_type)| *column_type == ty).map(|(name, _)| name).collect();
+        if candidates.is_empty() { self.literal(ty) } else { self.choose(&candidates).clone() }
     }
 
     /// Picks one of the semicolon-separated templates and fills in its placeholders.
@@ -70,8 +71,8 @@ impl StatementGenerator {
         let mut text = pieces.next().unwrap_or_default().to_owned();
         for piece in pieces {
             text += &match &piece[..1] {
-                "w" => self.expression(ExprType::Integer, scope, depth),
-                "e" => self.expression(ExprType::Numeric, scope, depth),
+                "i" => self.expression(ExprType::Integer, scope, depth),
+                "n" => self.expression(ExprType::Numeric, scope, depth),
                 "t" => self.expression(ExprType::Text, scope, depth),
                 "d" => self.expression(ExprType::Date, scope, depth),
                 "m" => self.expression(ExprType::Timestamp, scope, depth),
@@ -98,7 +99,8 @@ impl StatementGenerator {
 
     pub(super) fn condition(&mut self, scope: &Scope, depth: u32) -> String {
         let (ty, not) = (self.random_type(), self.choose(&["", "NOT "]));
-        let tables: Vec<&str> = scope.iter().filter_map(|it| it.0.strip_suffix('k')).collect();
+        // Only base tables have the key column `k`. Their qualifiers replace `@` in templates.
+        let tables: Vec<&str> = scope.iter().filter_map(|(name, _)| name.strip_suffix('k')).collect();
         match self.rng.below(if depth == 0 { 9 } else { 13 }) {
             0 if !tables.is_empty() => {
                 self.choose(&PARTIAL_INDEX_PREDICATES).replace('@', self.choose(&tables))

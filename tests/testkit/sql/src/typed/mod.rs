@@ -109,7 +109,7 @@ impl StatementGenerator {
     }
 
     fn insert(&mut self, table: &str) -> String {
-        let values: Vec<String> = COLUMNS[1..].iter().map(|it| self.literal(it.1)).collect();
+        let values: Vec<String> = COLUMNS[1..].iter().map(|(_, ty)| self.literal(*ty)).collect();
         format!("INSERT INTO {table} VALUES ({}, {})", self.rng.below(40), values.join(", "))
     }
 

@@ -1,10 +1,10 @@
-//! Generates queries with given output types.
+//! Generates queries with given output types. See `expression.rs` for the `$` placeholders.
 
 use super::{ExprType, Scope, StatementGenerator, TABLES, columns};
 use crate::random::GeneratedQuery;
 
 /// Window definitions whose results do not depend on the order of peer rows.
-const WINDOWS: &str = "; PARTITION BY $v; PARTITION BY $v, $v ORDER BY $e DESC; ORDER BY $t, $v NULLS FIRST; \
+const WINDOWS: &str = "; PARTITION BY $v; PARTITION BY $v, $v ORDER BY $n DESC; ORDER BY $t, $v NULLS FIRST; \
     PARTITION BY $t ORDER BY $v RANGE BETWEEN 1 PRECEDING AND 1 FOLLOWING; \
     ORDER BY $d GROUPS BETWEEN 1 PRECEDING AND CURRENT ROW EXCLUDE TIES";
 
@@ -75,11 +75,11 @@ impl StatementGenerator {
         let templates = match ty {
             ExprType::Integer if is_window => "count(*); count($t); rank(); dense_rank(); max($x)",
             ExprType::Integer => {
-                "count(*); count($t); count(DISTINCT $e); min($x); count(*) FILTER (WHERE $c)"
+                "count(*); count($t); count(DISTINCT $n); min($x); count(*) FILTER (WHERE $c)"
             }
             ExprType::Numeric if is_window => "sum($x); min($x) FILTER (WHERE $c)",
             ExprType::Numeric => {
-                "sum($x); sum(DISTINCT $x); sum($w)::numeric; round(avg($w), 4); round(var_pop($x), 4)"
+                "sum($x); sum(DISTINCT $x); sum($i)::numeric; round(avg($i), 4); round(var_pop($x), 4)"
             }
             _ => "min($x); max($x)",
         };
@@ -124,7 +124,7 @@ impl StatementGenerator {
         if is_grouped && !keys.is_empty() {
             from += &format!(
                 " GROUP BY {}",
-                keys.iter().map(|it| &*it.0).collect::<Vec<_>>().join(", ")
+                keys.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ")
             );
             from += self.choose(&["", "", " HAVING count(*) > 1"]);
         }

@@ -19,9 +19,9 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
         if let Some(stream) =
             snapshot.streams.iter().find(|stream| stream.from == from && stream.to == to)
         {
-            rows.push(("Keys arrived".to_owned(), unit::count(stream.keys as f64)));
-            rows.push(("Keys to go".to_owned(), unit::count(stream.remaining as f64)));
-            rows.push(("Bytes arrived".to_owned(), unit::bytes(stream.bytes as f64)));
+            rows.push(("Keys transferred".to_owned(), unit::count(stream.keys as f64)));
+            rows.push(("Keys remaining".to_owned(), unit::count(stream.remaining as f64)));
+            rows.push(("Bytes transferred".to_owned(), unit::bytes(stream.bytes as f64)));
             rows.push(("Rate".to_owned(), format!("{}/s", unit::bytes(stream.rate as f64))));
         }
         let in_flight = snapshot
@@ -29,12 +29,12 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
             .iter()
             .filter(|flight| flight.from == from && flight.to == to)
             .count();
-        rows.push(("Messages on their way".to_owned(), in_flight.to_string()));
+        rows.push(("Messages in flight".to_owned(), in_flight.to_string()));
         rows
     });
     let actions = vec![
-        action("Cut", "cut", format!("cut {from} | {to}")),
-        action("Cut one way", "cut", format!("cut {from} -> {to}")),
+        action("Partition", "cut", format!("partition {from} | {to}")),
+        action("Partition one way", "cut", format!("partition {from} -> {to}")),
         action("Slow down", "slow", format!("slow {from} -> {to} 10x")),
         action("Heal", "restart", "heal".to_owned()),
     ];
@@ -48,7 +48,7 @@ pub fn LinkPanel(player: Player, from: String, to: String) -> impl IntoView {
                 {endpoints
                     .into_iter()
                     .map(|name| {
-                        let label = format!("Look at {name}");
+                        let label = format!("Inspect {name}");
                         view! {
                             <button type="button" class="link" on:click=move |_| player.selection.set(vec![SelectedItem::Node(name.clone())])>
                                 {label}

@@ -10,7 +10,7 @@ use shardlab_ui::views::event::CausalChain;
 use shardlab_ui::views::row::Rows;
 
 #[component]
-pub fn FlightPanel(
+pub fn MessagePanel(
     player: Player,
     /// Sequence number of the send event.
     seq: u32,
@@ -33,7 +33,7 @@ pub fn FlightPanel(
                 ("From".to_owned(), from),
                 ("To".to_owned(), to),
                 ("Size".to_owned(), unit::bytes(f64::from(flight.bytes))),
-                ("Left at".to_owned(), unit::clock(flight.sent_at.0)),
+                ("Sent at".to_owned(), unit::clock(flight.sent_at.0)),
                 ("Arrives at".to_owned(), unit::clock(flight.due.0)),
             ]
         })
@@ -74,13 +74,13 @@ pub fn FlightPanel(
     let kills = move || {
         let (from, to, sent_at, arrives_at) = endpoints.get()?;
         Some(
-            view! { {crash_buttons(player, &from, sent_at, "it leaves")}{crash_buttons(player, &to, arrives_at, "it arrives")} },
+            view! { {crash_buttons(player, &from, sent_at, "sending")}{crash_buttons(player, &to, arrives_at, "delivery")} },
         )
     };
     let description = move || {
         message.with(|message| {
             message.as_ref().map_or_else(
-                || "It is no longer on its way.".to_owned(),
+                || "The message is no longer in flight.".to_owned(),
                 |message| message.2.text.clone(),
             )
         })

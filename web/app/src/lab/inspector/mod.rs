@@ -7,7 +7,7 @@ pub mod node;
 use leptos::either::EitherOf5;
 use leptos::prelude::*;
 
-use shardlab_ui::player::fact::{EventCategory, EventView};
+use shardlab_ui::player::session::{EventCategory, EventView};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::views::action::crash_buttons;
 use shardlab_ui::views::event::{CausalChain, EventList};
@@ -29,7 +29,8 @@ pub fn Inspector(player: Player) -> impl IntoView {
                 fallback=|| {
                     view! {
                         <p class="quiet">
-                            "Choose a node, a stream or a message on the stage to see what it knows and to act on it. Hold Shift to compare two."
+                            "Select a node, link or message on the stage to inspect it or inject \
+                             a fault. Hold Shift to compare two."
                         </p>
                     }
                 }
@@ -39,7 +40,7 @@ pub fn Inspector(player: Player) -> impl IntoView {
                         <ItemPanel player=player item=item />
                     </For>
                 </div>
-                <Button label="Deselect" class="plain small" key="Esc" on_press=move |()| player.clear_selection() />
+                <Button label="Deselect" class="plain small" shortcut="Esc" on_press=move |()| player.clear_selection() />
             </Show>
         </div>
     }
@@ -60,7 +61,7 @@ fn ItemPanel(player: Player, item: SelectedItem) -> impl IntoView {
             EitherOf5::C(view! { <link::LinkPanel player=player from=from to=to /> })
         }
         SelectedItem::Message(seq) => {
-            EitherOf5::D(view! { <message::FlightPanel player=player seq=seq /> })
+            EitherOf5::D(view! { <message::MessagePanel player=player seq=seq /> })
         }
         SelectedItem::Event(seq) => EitherOf5::E(view! { <EventPanel player=player seq=seq /> }),
     }
@@ -92,8 +93,8 @@ fn event_panel(player: Player, seq: u32, event: Option<EventView>) -> impl IntoV
                     <div class="chain"><EventList player=player events=stale_read_events /></div>
                 </div>
             })}
-            {event.as_ref().filter(|it| matches!(it.category, EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted)).map(|it| crash_buttons(player, &it.node_name, it.at.0, "this"))}
-            {sent.filter(|it| matches!(it.category, EventCategory::Sent(_))).map(|it| crash_buttons(player, &it.node_name, it.at.0, "it leaves"))}
+            {event.as_ref().filter(|it| matches!(it.category, EventCategory::Sent(_) | EventCategory::Delivered | EventCategory::WriteCompleted)).map(|it| crash_buttons(player, &it.node_name, it.at.0, "this event"))}
+            {sent.filter(|it| matches!(it.category, EventCategory::Sent(_))).map(|it| crash_buttons(player, &it.node_name, it.at.0, "sending"))}
             <EventList player=player events=Vec::from_iter(event.clone()) />
             <CausalChain player=player seq=seq />
         </article>

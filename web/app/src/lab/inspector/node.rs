@@ -4,7 +4,7 @@ use leptos::prelude::*;
 
 use shardlab_layout::unit;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{EventView, NodeSnapshot, Role, Time, TimelineLane};
+use shardlab_ui::player::session::{EventView, NodeSnapshot, Role, Time, TimelineLane};
 use shardlab_ui::views::action::{Actions, action, node_actions};
 use shardlab_ui::views::display;
 use shardlab_ui::views::event::{CausalChain, EventList};
@@ -53,7 +53,7 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
                         .map(|node| (display::status_class(node), display::status_label(node)))
                 })
             })
-            .unwrap_or(("rest", "not here at this moment"))
+            .unwrap_or(("rest", "not present at this time"))
     });
     let show_causes = RwSignal::new(false);
     let recent = Memo::new(move |_| {
@@ -83,14 +83,14 @@ pub fn NodePanel(player: Player, name: String) -> impl IntoView {
             <Actions player=player actions=actions />
             <Rows rows=metric_rows />
             <Show when=move || !state_rows.with(Vec::is_empty)>
-                <h4>"What it believes"</h4>
+                <h4>"Local state"</h4>
                 <Rows rows=state_rows />
             </Show>
             <Show when=move || !recent.with(Vec::is_empty)>
-                <h4>"What it last did and heard"</h4>
+                <h4>"Recent events"</h4>
                 <EventList player=player events=recent />
                 <button type="button" class="link" data-role="why" on:click=move |_| show_causes.update(|show_causes| *show_causes = !*show_causes)>
-                    {move || if show_causes.get() { "Close the causes" } else { "Why? The causes of the newest" }}
+                    {move || if show_causes.get() { "Hide causes" } else { "Show causes of the latest event" }}
                 </button>
                 {move || explained.get().map(|seq| view! { <CausalChain player=player seq=seq /> })}
             </Show>
@@ -114,23 +114,23 @@ fn rows(node: &NodeSnapshot) -> Vec<(String, String)> {
     if node.role == Role::Storage && (node.keys > 0 || node.share > 0) {
         add("Keys", unit::count(node.keys as f64));
         add("Bytes", unit::bytes(node.bytes as f64));
-        add("Share of the map", unit::percent(f64::from(node.share) / 1e6));
+        add("Key space share", unit::percent(f64::from(node.share) / 1e6));
         if node.weight != 100 {
             add("Weight", unit::significant(f64::from(node.weight) / 100.0));
         }
     }
     if node.unsynced_writes > 0 {
-        add("Writes not yet on its disk", unit::count(f64::from(node.unsynced_writes)));
+        add("Unsynced writes", unit::count(f64::from(node.unsynced_writes)));
     }
     if let Some(queue) = node.queue {
-        add("Messages in line", unit::count(f64::from(queue)));
-        add("Busy so far", unit::percent(f64::from(node.busy) / 1e6));
+        add("Queued messages", unit::count(f64::from(queue)));
+        add("Utilization", unit::percent(f64::from(node.busy) / 1e6));
     }
     if !node.fault_labels.is_empty() {
-        add("Its machine", node.fault_labels.join(", "));
+        add("Active faults", node.fault_labels.join(", "));
     }
     if node.clock_error != 0 {
-        add("Clock ahead by", unit::time(node.clock_error as f64));
+        add("Clock offset", unit::time(node.clock_error as f64));
     }
     rows
 }

@@ -5,7 +5,7 @@ use std::any::Any;
 use leptos::prelude::*;
 use shardlab_ui::lab::Labs;
 use shardlab_ui::player::Player;
-use shardlab_ui::player::fact::{Outcome, Session, Time};
+use shardlab_ui::player::session::{Outcome, Session, Time};
 use wasm_bindgen::prelude::*;
 use web_sys::HtmlElement;
 
@@ -58,8 +58,9 @@ impl Capture {
     }
 }
 
-/// Sheets accumulate results, so they are shown at the end. Clusters have usually recovered by
-/// then, so they are shown halfway between the first fault and the next.
+/// The time that a card shows. Labs that draw tables accumulate results, so they are shown at the
+/// end. Other clusters have usually recovered by then, so they are shown halfway between the first
+/// fault and the next.
 fn card_time(labs: &Labs, session: &Session) -> Time {
     let end = session.end();
     if labs.used_by(session).any(|lab| lab.sheet.is_some()) {

@@ -112,8 +112,8 @@ fn operation_bar(
     let sign = if bar.culprit { "✗ " } else { "" };
     let words = truncate(&format!("{sign}{}", bar.label), geometry.max_chars);
     let sentence = match (bar.culprit, bar.order, bar.to) {
-        (true, ..) => format!("{}: {}, fits no order", bar.client, bar.label),
-        (_, Some(number), _) => format!("{}: {}, {number} in the order", bar.client, bar.label),
+        (true, ..) => format!("{}: {}, cannot be linearized", bar.client, bar.label),
+        (_, Some(number), _) => format!("{}: {}, position {number} in the linearization", bar.client, bar.label),
         (_, None, None) => format!("{}: {}, never returned", bar.client, bar.label),
         _ => format!("{}: {}", bar.client, bar.label),
     };

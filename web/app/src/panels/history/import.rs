@@ -56,7 +56,7 @@ impl Import {
         self.name.set(file.name());
         if file.size() > MAX_FILE_BYTES {
             let size = unit::bytes(file.size());
-            return self.reject(file_error(format!("{size} are more than this page takes")));
+            return self.reject(file_error(format!("the file is too large ({size})")));
         }
         let generation = self.generation.get_value();
         spawn_local(async move {
@@ -66,14 +66,14 @@ impl Import {
             }
             match contents {
                 Ok(buffer) => self.check(Uint8Array::new(&buffer)),
-                Err(_) => self.reject(file_error("this browser cannot read it".to_owned())),
+                Err(_) => self.reject(file_error("the file could not be read".to_owned())),
             }
         });
     }
 
     pub(super) fn open_text(self, text: &str) {
         self.close();
-        self.name.set("The pasted history".to_owned());
+        self.name.set("Pasted history".to_owned());
         self.check(text.as_bytes().into());
     }
 

@@ -13,7 +13,7 @@ use diagram::history_diagram;
 use import::Import;
 use shardlab_layout::history::{HistoryReport, OperationBar};
 use shardlab_layout::unit;
-use shardlab_ui::player::fact::{MAX_HISTORY_BARS, Session};
+use shardlab_ui::player::session::{MAX_HISTORY_BARS, Session};
 use shardlab_ui::player::{Player, SelectedItem};
 use shardlab_ui::widgets::button::Button;
 use shardlab_worker::history::{ImportError, Selection, to_layout};
@@ -118,16 +118,16 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                 <div class="history-file" data-role="history-file">
                     <strong>{move || state.import.name.get()}</strong>
                     <Show when=move || state.import.is_checking()>
-                        <progress aria-label="Operations judged" max=move || state.import.progress.get().1.max(1).to_string()
+                        <progress aria-label="Operations checked" max=move || state.import.progress.get().1.max(1).to_string()
                             prop:value=move || state.import.progress.get().0.to_string()></progress>
-                        <Button label="Cancel" class="small" role_name="history-cancel" on_press=move |()| state.close_import() />
+                        <Button label="Cancel" class="small" data_role="history-cancel" on_press=move |()| state.close_import() />
                     </Show>
                     <span class="quiet" data-role="history-took">{move || {
                         let elapsed = unit::time(state.import.elapsed_ms.get()? * 1000.0);
-                        Some(format!("read and judged in a worker in {elapsed}"))
+                        Some(format!("parsed and checked in {elapsed}"))
                     }}</span>
                     <Show when=move || !state.import.is_checking()>
-                        <Button label="Back to the run" class="small" role_name="history-back" on_press=move |()| state.close_import() />
+                        <Button label="Back to the run" class="small" data_role="history-back" on_press=move |()| state.close_import() />
                     </Show>
                 </div>
             </Show>
@@ -144,9 +144,10 @@ pub fn HistoryView(player: Player) -> impl IntoView {
             <Show when=move || shown.with(Option::is_some)>{untrack(|| history_diagram(state, shown))}</Show>
             <Show when=move || shown.with(Option::is_none) && !state.is_imported() && !state.importing.get()>
                 <p class="quiet history-empty" data-role="history-empty">{move || if is_checked.get() {
-                    "No client has asked anything in this run. Write a line such as traffic, or c1: put \"x\" 1; or judge a history of your own."
+                    "This run has no client operations. Add a statement such as “traffic” or \
+                     “c1: put \"x\" 1”, or import a history."
                 } else {
-                    "The run is judged when it has been worked out to its end."
+                    "The history is checked once the simulation has finished."
                 }}</p>
             </Show>
             <div class="history-detail" aria-live="polite" data-role="history-detail">
@@ -155,7 +156,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
                     state.focused.get().map(|bar| detail(state, &bar, joined))
                 }}
             </div>
-            <ImportForm look=state />
+            <ImportForm state=state />
         </div>
     }
 }
@@ -163,7 +164,7 @@ pub fn HistoryView(player: Player) -> impl IntoView {
 fn import_error(ImportError { line, excerpt, message }: ImportError) -> impl IntoView {
     view! {
         <div class="history-wrong" role="alert" data-role="history-wrong">
-            <p class="state fault">{if line > 0 { format!("Line {line}: {message}.") } else { format!("This cannot be judged: {message}.") }}</p>
+            <p class="state fault">{if line > 0 { format!("Line {line}: {message}.") } else { format!("Cannot check this history: {message}.") }}</p>
             {(!excerpt.is_empty()).then(|| view! { <pre><b>{line.to_string()}</b><mark>{excerpt}</mark></pre> })}
         </div>
     }
@@ -182,18 +183,18 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
         && drawn == history.counterexample_len;
     let count_label = match () {
         () if is_counterexample => format!(
-            "The {drawn} operations that prove it, of {} on {}",
+            "Counterexample: {drawn} of {} operations on {}",
             unit::with_commas(history.key_operations.into()),
             history.key
         ),
         () if drawn < history.key_operations => format!(
-            "{drawn} of the {} operations on {} are drawn; no more than {MAX_HISTORY_BARS} ever are",
+            "Showing {drawn} of {} operations on {} (limit: {MAX_HISTORY_BARS})",
             unit::with_commas(history.key_operations.into()),
             history.key
         ),
         () => format!("All {drawn} operations on {}", history.key),
     };
-    let together = if history.joined_keys > 1 { "Batches join these keys. " } else { "" };
+    let together = if history.joined_keys > 1 { "These keys are checked together because batches span them. " } else { "" };
     let key = history.key.clone();
     view! {
         <div class="history-head">
@@ -210,7 +211,7 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
                     </select></label>
                 })}
                 {(history.counterexample_len > 0).then(|| view! {
-                    <Button label=if is_counterexample { "Show all" } else { "Only what proves it" } class="small" role_name="history-all"
+                    <Button label=if is_counterexample { "Show all" } else { "Show counterexample" } class="small" data_role="history-all"
                         on_press=move |()| state.select(state.key.get_untracked(), !is_counterexample) />
                 })}
             </div>
@@ -220,9 +221,9 @@ fn verdict_header(state: HistoryState, history: &HistoryReport) -> impl IntoView
 
 fn totals_label(history: &HistoryReport) -> String {
     match history.keys {
-        keys if keys <= history.joined_keys.max(1) => "There is no other key".to_owned(),
+        keys if keys <= history.joined_keys.max(1) => "No other keys".to_owned(),
         keys => format!(
-            "{} operations on {} keys in all",
+            "{} operations on {} keys in total",
             unit::with_commas(history.operations.into()),
             unit::with_commas(keys.into())
         ),
@@ -235,54 +236,55 @@ fn detail(state: HistoryState, bar: &OperationBar, joined: bool) -> impl IntoVie
     let format_time =
         |at: u64, line: u32| if file { format!("line {line}") } else { unit::time(at as f64) };
     let position = match bar.order {
-        Some(number) if joined => format!("{number} in the order; then {}", bar.state),
-        Some(number) => format!("{number} in the order; the key then holds {}", bar.state),
-        None if bar.culprit => "fits no order".to_owned(),
-        None => "not needed in the order".to_owned(),
+        Some(number) if joined => format!("position {number}; resulting state: {}", bar.state),
+        Some(number) => format!("position {number}; resulting value: {}", bar.state),
+        None if bar.culprit => "cannot be linearized".to_owned(),
+        None => "not part of the linearization".to_owned(),
     };
     let seq = bar.return_id;
     view! {
         <h2>{format!("{}: {}", bar.client, bar.label)}</h2>
         <dl class="rows">
             <div><dt>"Called"</dt><dd>{format_time(bar.from, bar.call_id)}</dd></div>
-            <div><dt>"Returned"</dt><dd>{bar.to.map_or_else(|| "never: it may still happen".to_owned(), |to| format_time(to, bar.return_id))}</dd></div>
-            <div><dt>"What the client believes"</dt><dd>{bar.response.clone()}</dd></div>
-            <div><dt>"Place"</dt><dd>{position}</dd></div>
+            <div><dt>"Returned"</dt><dd>{bar.to.map_or_else(|| "never (may still take effect)".to_owned(), |to| format_time(to, bar.return_id))}</dd></div>
+            <div><dt>"Response"</dt><dd>{bar.response.clone()}</dd></div>
+            <div><dt>"Linearization"</dt><dd>{position}</dd></div>
         </dl>
         {(!file).then(|| view! {
-            <Button label="Why?" class="small" role_name="history-why" on_press=move |()| state.player.select(SelectedItem::Event(seq), false) />
+            <Button label="Show causes" class="small" data_role="history-why" on_press=move |()| state.player.select(SelectedItem::Event(seq), false) />
         })}
     }
 }
 
 #[component]
-fn ImportForm(look: HistoryState) -> impl IntoView {
+fn ImportForm(state: HistoryState) -> impl IntoView {
     let pasted = NodeRef::<html::Textarea>::new();
     let check = move |()| {
         let Some(field) = pasted.get_untracked() else { return };
-        look.select(None, true);
-        look.import.open_text(&field.value());
+        state.select(None, true);
+        state.import.open_text(&field.value());
     };
     view! {
-        <details class="history-intake" data-role="history-intake" open=look.importing.get_untracked()>
-            <summary on:click=move |_| look.importing.set(false)>"Judge a history of your own"</summary>
-            <p class="quiet">"A log of Jepsen, EDN of Porcupine or Knossos, JSON of Jepsen or Elle, whose transactions are judged for their isolation. It is read here and nowhere else."</p>
+        <details class="history-intake" data-role="history-intake" open=state.importing.get_untracked()>
+            <summary on:click=move |_| state.importing.set(false)>"Check your own history"</summary>
+            <p class="quiet">"Accepts Jepsen logs, Porcupine or Knossos EDN, and Jepsen or Elle \
+             JSON. Transactions are checked for isolation anomalies. Nothing is uploaded."</p>
             <div class="button-row">
                 <label class="button small">"Choose a file"<input class="hidden-words" type="file" data-role="history-input"
                     on:change=move |event: Event| {
                         let Some(input) = event.target().and_then(|it| it.dyn_into::<HtmlInputElement>().ok()) else { return };
                         if let Some(file) = input.files().and_then(|files| files.get(0)) {
-                            look.select(None, true);
-                            look.import.open_file(file);
+                            state.select(None, true);
+                            state.import.open_file(file);
                         }
                         input.set_value("");
                     } /></label>
             </div>
             <label class="where-field">"Or paste it"
                 <textarea class="field pasted" rows="4" spellcheck="false" data-role="history-pasted" node_ref=pasted
-                    disabled=move || look.import.is_checking()></textarea>
+                    disabled=move || state.import.is_checking()></textarea>
             </label>
-            <Button label="Judge it" class="small" role_name="history-judge" on_press=check />
+            <Button label="Check" class="small" data_role="history-judge" on_press=check />
         </details>
     }
 }

@@ -2,6 +2,8 @@
 
 use leptos::prelude::*;
 
+const MAX_VISIBLE_ITEMS: usize = 10;
+
 /// A replacement for the byte range `start..end`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CompletionItem {
@@ -14,26 +16,26 @@ pub struct CompletionItem {
 #[component]
 pub fn CompletionList(
     /// The items and the selected index.
-    choice: RwSignal<(Vec<CompletionItem>, usize)>,
+    completions: RwSignal<(Vec<CompletionItem>, usize)>,
     /// Line and column to anchor the popup to.
-    place: Memo<Option<(usize, usize)>>,
-    on_take: Callback<CompletionItem>,
+    anchor: Memo<Option<(usize, usize)>>,
+    on_accept: Callback<CompletionItem>,
 ) -> impl IntoView {
     view! {
-        <Show when=move || place.get().is_some()>
+        <Show when=move || anchor.get().is_some()>
             <ul
                 class="editor-offers"
                 role="listbox"
-                aria-label="Words that fit here"
+                aria-label="Completions"
                 data-role="offers"
-                style:left=move || format!("calc(var(--gutter) + {}ch)", place.get().unwrap_or_default().1)
-                style:top=move || format!("calc({} * var(--line-height) + 8px)", place.get().unwrap_or_default().0 + 1)
+                style:left=move || format!("calc(var(--gutter) + {}ch)", anchor.get().unwrap_or_default().1)
+                style:top=move || format!("calc({} * var(--line-height) + 8px)", anchor.get().unwrap_or_default().0 + 1)
             >
                 {move || {
-                    let (items, selected) = choice.get();
+                    let (items, selected) = completions.get();
                     items
                         .into_iter()
-                        .take(10)
+                        .take(MAX_VISIBLE_ITEMS)
                         .enumerate()
                         .map(|(index, item)| {
                             let accepted = item.clone();
@@ -43,7 +45,7 @@ pub fn CompletionList(
                                     aria-selected=(index == selected).to_string()
                                     on:pointerdown=move |event| {
                                         event.prevent_default();
-                                        on_take.run(accepted.clone());
+                                        on_accept.run(accepted.clone());
                                     }
                                 >
                                     <code>{item.text}</code>

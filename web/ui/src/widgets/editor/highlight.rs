@@ -44,14 +44,14 @@ struct Line {
 fn highlight_lines(
     text: &str,
     spans: &[HighlightSpan],
-    problems: &[EditorDiagnostic],
+    diagnostics: &[EditorDiagnostic],
 ) -> Vec<Arc<Line>> {
     let mut result = Vec::new();
     let (mut start, mut at) = (0, 0);
     for (index, line) in text.split('\n').enumerate() {
         let end = start + line.len();
         let line_diagnostics: Vec<&EditorDiagnostic> =
-            problems.iter().filter(|it| it.line == index + 1).collect();
+            diagnostics.iter().filter(|it| it.line == index + 1).collect();
         while spans.get(at).is_some_and(|it| it.end <= start) {
             at += 1;
         }
@@ -90,22 +90,22 @@ fn highlight_lines(
 #[component]
 pub fn HighlightedText(
     draft: RwSignal<String>,
-    stretches: Callback<String, Vec<HighlightSpan>>,
-    problems: Signal<Vec<EditorDiagnostic>>,
+    compute_highlights: Callback<String, Vec<HighlightSpan>>,
+    diagnostics: Signal<Vec<EditorDiagnostic>>,
     /// One-based line to mark as current.
-    current: Signal<Option<usize>>,
+    current_line: Signal<Option<usize>>,
 ) -> impl IntoView {
     let node = NodeRef::<html::Pre>::new();
     let highlighted = Memo::new(move |_| {
         let text = draft.get();
-        let marks = stretches.run(text.clone());
-        problems.with(|problems| highlight_lines(&text, &marks, problems))
+        let marks = compute_highlights.run(text.clone());
+        diagnostics.with(|diagnostics| highlight_lines(&text, &marks, diagnostics))
     });
     // Move the class directly, rather than have thousands of lines track `current`.
     Effect::new(move || {
         highlighted.with(|_| ());
         let Some(print) = node.get() else { return };
-        let position = current.get().and_then(|line| u32::try_from(line.checked_sub(1)?).ok());
+        let position = current_line.get().and_then(|line| u32::try_from(line.checked_sub(1)?).ok());
         let element = position.and_then(|position| print.children().item(position));
         if let Ok(Some(before)) = print.query_selector(".current") {
             let _ = before.class_list().remove_1("current");
@@ -174,10 +174,10 @@ mod tests {
 
     #[test]
     fn attaches_diagnostic_to_its_line() {
-        let message = "no such word".to_owned();
+        let message = "unknown keyword".to_owned();
         let problem =
             EditorDiagnostic { line: 2, start: 6, end: 10, message, fix: None, is_warning: false };
-        let result = highlight_lines("at 1s\n\u{63}rsh n1\n", &[], &[problem]);
+        let result = highlight_lines("at 1s\ncrsh n1\n", &[], &[problem]);
         assert_eq!(result.len(), 3);
         assert_eq!(
             result[1].segments[0],

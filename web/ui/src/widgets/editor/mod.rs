@@ -26,18 +26,18 @@ pub fn Editor(
     text: Signal<String>,
     /// Computes highlight spans.
     #[prop(into)]
-    stretches: Callback<String, Vec<HighlightSpan>>,
+    compute_highlights: Callback<String, Vec<HighlightSpan>>,
     /// Diagnostics for the committed text.
     #[prop(into)]
-    problems: Signal<Vec<EditorDiagnostic>>,
+    diagnostics: Signal<Vec<EditorDiagnostic>>,
     /// Computes completions at a byte offset.
     #[prop(into)]
-    offers: Callback<(String, usize), Vec<CompletionItem>>,
+    compute_completions: Callback<(String, usize), Vec<CompletionItem>>,
     /// Maximum bytes per insertion, checked before the browser lays the text out.
-    most: usize,
+    max_bytes: usize,
     /// One-based line to mark as current.
     #[prop(into)]
-    current: Signal<Option<usize>>,
+    current_line: Signal<Option<usize>>,
     /// Debounced.
     #[prop(into)]
     on_edit: Callback<String>,
@@ -77,22 +77,22 @@ pub fn Editor(
     let size_error = RwSignal::new(None::<String>);
     let before_input = move |event: InputEvent| {
         let bytes = event.data().map_or(0, |content| content.len());
-        let too_many = bytes > most;
+        let too_many = bytes > max_bytes;
         if too_many {
             event.prevent_default();
         } else if size_error.with_untracked(Option::is_none) {
             return;
         }
         size_error.set(too_many.then(|| {
-            let (bytes, most) = (bytes.div_ceil(1024), most / 1024);
-            format!("{bytes} kB were not taken in: a text has at most {most} kB.")
+            let (size_kb, limit_kb) = (bytes.div_ceil(1024), max_bytes / 1024);
+            format!("Cannot insert {size_kb} kB: a scenario is limited to {limit_kb} kB.")
         }));
     };
     let on_input = move |event: Event| {
         let value = event_target_value(&event);
         let at = utf16_to_byte_offset(&value, caret());
         let typed = value[..at].chars().next_back().is_some_and(char::is_alphanumeric);
-        completions.set((if typed { offers.run((value.clone(), at)) } else { Vec::new() }, 0));
+        completions.set((if typed { compute_completions.run((value.clone(), at)) } else { Vec::new() }, 0));
         submit(value);
     };
     let accept = move |completion: CompletionItem| {
@@ -129,7 +129,7 @@ pub fn Editor(
                 event.prevent_default();
                 let value = draft.get_untracked();
                 let position = utf16_to_byte_offset(&value, caret());
-                completions.set((offers.run((value, position)), 0));
+                completions.set((compute_completions.run((value, position)), 0));
             }
             "ArrowDown" if !list.is_empty() => {
                 event.prevent_default();
@@ -178,7 +178,7 @@ pub fn Editor(
         <div class="editor" data-role="editor">
             <div class="editor-scroll" tabindex="-1">
                 <div class="editor-sheet">
-                    <HighlightedText draft=draft stretches=stretches problems=problems current=current />
+                    <HighlightedText draft=draft compute_highlights=compute_highlights diagnostics=diagnostics current_line=current_line />
                     <textarea
                         class="editor-field"
                         node_ref=field
@@ -196,13 +196,13 @@ pub fn Editor(
                             set_timeout(move || { completions.try_set((Vec::new(), 0)); }, Duration::from_millis(180));
                         }
                     ></textarea>
-                    <CompletionList choice=completions place=position on_take=Callback::new(accept) />
+                    <CompletionList completions=completions anchor=position on_accept=Callback::new(accept) />
                 </div>
             </div>
             <ul class="editor-problems" id="editor-problems" data-role="problems">
                 {move || size_error.get().map(|content| view! { <li class="editor-problem"><span role="alert">{content}</span></li> })}
                 {move || {
-                    problems
+                    diagnostics
                         .get()
                         .into_iter()
                         .map(|problem| {
@@ -227,7 +227,7 @@ pub fn Editor(
                                                     data-role="did-you-mean"
                                                     on:click=move |_| apply_fix(word.clone())
                                                 >
-                                                    {format!("Write “{shown}”")}
+                                                    {format!("Replace with “{shown}”")}
                                                 </button>
                                             }
                                         })}

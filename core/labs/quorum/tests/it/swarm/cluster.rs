@@ -1,4 +1,6 @@
 //! A cluster, workload and basic fault schedule derived from a seed.
+//!
+//! Probabilities are in parts per million.
 
 use std::rc::Rc;
 
@@ -75,6 +77,7 @@ impl SwarmRun {
             gc_grace: Duration::seconds(2),
             hint_ttl: Duration::millis(1_500),
             max_hints: 40,
+            // A majority with probability 4/6; R = 1 and R = 3 with 1/6 each.
             read: [None, Some(1), Some(3)][rng.below(6).saturating_sub(3) as usize],
             ..Spec::default()
         };
@@ -102,8 +105,9 @@ impl SwarmRun {
                 read_quorum: spec.read_quorum(),
                 write_quorum: spec.write_quorum(),
             };
+            let (timeout, deadline) = (Duration::millis(150), Duration::millis(800));
             let config =
-                Rc::new(ClientConfig::new((Duration::millis(150), Duration::millis(800)), start));
+                Rc::new(ClientConfig::new((timeout, deadline), start));
             world.add(100 + u64::from(client), Config::Client(config), DiskProfile::default());
         }
         let (checker, coverage) = (QuorumChecker::default(), Coverage::default());
@@ -128,10 +132,10 @@ impl SwarmRun {
 
     pub(super) fn apply(
         &mut self,
-        apply: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>),
+        action: impl FnOnce(&mut World<Process>, &mut Vec<Event<Process>>),
     ) {
         let mut out = Vec::new();
-        apply(&mut self.world, &mut out);
+        action(&mut self.world, &mut out);
         self.coverage.events += out.len() as u64;
         for event in &out {
             let SimEventKind::Traced(NodeEvent::Lab(traced)) = &event.kind else { continue };

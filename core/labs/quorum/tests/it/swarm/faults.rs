@@ -1,11 +1,46 @@
-//! Additional faults for every second seed.
+//! Disk, clock, client and message faults, which the swarm test adds on odd seeds.
+//!
+//! Probabilities are in parts per million, and link slowdown is in percent.
 
 use shardlab_base::{DelayDistribution, Duration, NodeId};
 use shardlab_sim::{DiskProfile, LinkChange, LinkRule, NetworkPartition, NodeSelector, World};
 
 use super::cluster::{CLIENTS, SwarmRun};
 
-pub(super) const EXTRA_FAULT_KINDS: usize = 13;
+#[derive(Clone, Copy)]
+enum ExtraFault {
+    TornWrite,
+    FullDisk,
+    FalseSync,
+    Corruption,
+    UnreliableLinks,
+    SlowLinks,
+    ClockSkew,
+    ClockDrift,
+    ClusterCrash,
+    SlowDisk,
+    ClientCrash,
+    LongPause,
+    RegionPartition,
+}
+
+const EXTRA_FAULTS: &[ExtraFault] = &[
+    ExtraFault::TornWrite,
+    ExtraFault::FullDisk,
+    ExtraFault::FalseSync,
+    ExtraFault::Corruption,
+    ExtraFault::UnreliableLinks,
+    ExtraFault::SlowLinks,
+    ExtraFault::ClockSkew,
+    ExtraFault::ClockDrift,
+    ExtraFault::ClusterCrash,
+    ExtraFault::SlowDisk,
+    ExtraFault::ClientCrash,
+    ExtraFault::LongPause,
+    ExtraFault::RegionPartition,
+];
+
+pub(super) const EXTRA_FAULT_KINDS: usize = EXTRA_FAULTS.len();
 
 impl SwarmRun {
     fn change_all_links(&mut self, change: LinkChange) {
@@ -30,11 +65,11 @@ impl SwarmRun {
     }
 
     pub(super) fn inject_extra_fault(&mut self, node: NodeId) {
-        let kind = self.rng.below(EXTRA_FAULT_KINDS as u64);
+        let kind = EXTRA_FAULTS[self.rng.below(EXTRA_FAULT_KINDS as u64) as usize];
         self.coverage.extra_faults[kind as usize] += 1;
         let healthy = DiskProfile::default();
         match kind {
-            0 => {
+            ExtraFault::TornWrite => {
                 // Tear or partially apply the pending disk writes.
                 self.apply(|world, out| world.enable_torn_writes(node, out));
                 self.submit_random_op();
@@ -42,14 +77,14 @@ impl SwarmRun {
                 self.run(Duration::micros(wait));
                 self.crash_and_restart(node, |run| run.run(Duration::millis(50)));
             }
-            1 => {
+            ExtraFault::FullDisk => {
                 self.disk(node, DiskProfile { capacity: Some(0), ..healthy });
                 self.run_op_for(100);
                 self.run_op_for(300);
                 self.disk(node, healthy);
                 self.start(node);
             }
-            2 => {
+            ExtraFault::FalseSync => {
                 // A disk that lies about syncing loses data only on a crash.
                 self.disk(
                     node,
@@ -64,13 +99,14 @@ impl SwarmRun {
                 self.disk(node, healthy);
                 self.run(Duration::millis(100));
             }
-            3 if self.may_lose_disk => {
+            ExtraFault::Corruption if self.may_lose_disk => {
                 self.may_lose_disk = false;
                 self.crash_and_restart(node, |run| {
                     run.apply(|world, out| world.corrupt(node, out));
                 });
             }
-            3 | 4 => {
+            // Corruption falls back to link faults once a disk has already lost data.
+            ExtraFault::Corruption | ExtraFault::UnreliableLinks => {
                 self.change_all_links(LinkChange {
                     duplicate: Some(200_000),
                     reorder: Some(200_000),
@@ -81,7 +117,7 @@ impl SwarmRun {
                 self.run_op_for(200);
                 self.reset_links();
             }
-            5 => {
+            ExtraFault::SlowLinks => {
                 self.change_all_links(LinkChange {
                     slowdown: Some(2_000),
                     ..LinkChange::default()
@@ -89,7 +125,7 @@ impl SwarmRun {
                 self.run_op_for(300);
                 self.reset_links();
             }
-            6 | 7 => {
+            ExtraFault::ClockSkew | ExtraFault::ClockDrift => {
                 // Client clock skew legitimately loses writes under last write wins, so spare the
                 // clients.
                 let target = match self.spec.lww {
@@ -98,25 +134,25 @@ impl SwarmRun {
                 };
                 let offset = self.rng.below(10_000_000) as i64 - 5_000_000;
                 match kind {
-                    6 => self.apply(|world, out| world.skew(target, offset, out)),
+                    ExtraFault::ClockSkew => self.apply(|world, out| world.skew(target, offset, out)),
                     _ => self.apply(|world, out| world.drift(target, (offset / 100) as i32, out)),
                 }
             }
-            8 => {
+            ExtraFault::ClusterCrash => {
                 for node in (0..self.nodes).map(NodeId) {
                     self.apply(|world, out| world.crash(node, out));
                 }
                 self.run_op_for(100);
                 (0..self.nodes).map(NodeId).for_each(|node| self.start(node));
             }
-            9 => {
+            ExtraFault::SlowDisk => {
                 let sync = DelayDistribution::Constant(Duration::millis(60));
                 self.disk(node, DiskProfile { sync, ..healthy });
                 self.run_op_for(200);
                 self.run_op_for(200);
                 self.disk(node, healthy);
             }
-            10 => {
+            ExtraFault::ClientCrash => {
                 let client = NodeId(self.nodes + self.rng.below(u64::from(CLIENTS)) as u32);
                 self.submit_random_op();
                 self.apply(|world, out| world.crash(client, out));
@@ -124,13 +160,13 @@ impl SwarmRun {
                 self.run(Duration::millis(20));
                 self.apply(|world, out| world.start(client, out));
             }
-            11 => {
+            ExtraFault::LongPause => {
                 // A pause longer than the tombstone grace period.
                 self.apply(|world, out| world.pause(node, out));
                 (0..7).for_each(|_| self.run_op_for(350));
                 self.apply(|world, out| world.resume(node, out));
             }
-            _ => {
+            ExtraFault::RegionPartition => {
                 // Isolate the node's region, or the node itself if there is only one region.
                 let is_remote = |other: &NodeId| other.0 % self.regions != node.0 % self.regions;
                 let side: Vec<NodeId> = match self.regions {

@@ -27,11 +27,11 @@ fn names(text: &str) -> Names {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-/// Parses `from entry 5 on: n1 n2 together with n1 n3, learning: n4`.
+/// Parses `membership as of entry 5: n1 n2 (joint with n1 n3), learners: n4`.
 fn parse_membership(at: u64, text: &str) -> Option<(u64, MembershipEntry)> {
-    let (index, rest) = text.strip_prefix("from entry ")?.split_once(" on: ")?;
-    let (voters, learners) = rest.split_once(", learning: ").unwrap_or((rest, ""));
-    let (voters, joint) = match voters.split_once(" together with ") {
+    let (index, rest) = text.strip_prefix("membership as of entry ")?.split_once(": ")?;
+    let (voters, learners) = rest.split_once(", learners: ").unwrap_or((rest, ""));
+    let (voters, joint) = match voters.split_once(" (joint with ") {
         Some((next, _)) => (next, true),
         None => (voters, false),
     };
@@ -132,12 +132,12 @@ fn check_changes(
                     && earlier.all == after.all
             })
         };
-        let is_pending = |command: &&(u64, Names)| {
-            command.0 <= after.at && command.1 == after.all && !already_applied(command.0)
+        let is_pending = |(requested_at, target): &&(u64, Names)| {
+            *requested_at <= after.at && *target == after.all && !already_applied(*requested_at)
         };
         if !removed.is_empty() && !commands.iter().any(|command| is_pending(&command)) {
             let text =
-                format!("{removed:?} are no members from entry {index} on: nobody asked for that");
+                format!("entry {index} removes {removed:?} without a pending request");
             return Some(text);
         }
     }
@@ -151,7 +151,7 @@ mod tests {
     fn history(lines: &[(u64, &str)]) -> BTreeMap<u64, MembershipEntry> {
         lines
             .iter()
-            .map(|(at, text)| parse_membership(*at, text).expect("members are read"))
+            .map(|(at, text)| parse_membership(*at, text).expect("the membership should parse"))
             .collect()
     }
 
@@ -159,21 +159,21 @@ mod tests {
     fn replayed_command_is_detected() {
         let commands = [(10, names("n1 n2 n3")), (20, names("n1 n2 n3 n4 n5"))];
         let first = [
-            (12, "from entry 5 on: n1 n2 n3 together with n1 n2 n3 n4 n5"),
-            (13, "from entry 6 on: n1 n2 n3"),
-            (22, "from entry 9 on: n1 n2 n3, learning: n4 n5"),
-            (24, "from entry 11 on: n1 n2 n3 n4 n5"),
+            (12, "membership as of entry 5: n1 n2 n3 (joint with n1 n2 n3 n4 n5)"),
+            (13, "membership as of entry 6: n1 n2 n3"),
+            (22, "membership as of entry 9: n1 n2 n3, learners: n4 n5"),
+            (24, "membership as of entry 11: n1 n2 n3 n4 n5"),
         ];
         assert_eq!(check_changes(&commands, &BTreeMap::new(), &history(&first)), None);
         // A later leader replays the first command.
-        let replayed = [&first[..], &[(30, "from entry 14 on: n1 n2 n3")]].concat();
+        let replayed = [&first[..], &[(30, "membership as of entry 14: n1 n2 n3")]].concat();
         let text = check_changes(&commands, &BTreeMap::new(), &history(&replayed));
         assert!(text.is_some_and(|text| text.contains("entry 14")));
     }
 
     #[test]
     fn removal_requires_prior_request() {
-        let all = [(1, "from entry 2 on: n1 n2 n3 n6"), (9, "from entry 7 on: n1 n2 n3")];
+        let all = [(1, "membership as of entry 2: n1 n2 n3 n6"), (9, "membership as of entry 7: n1 n2 n3")];
         let commands = [(50, names("n1 n2 n3"))];
         let leaving = |at| BTreeMap::from([("n6".to_owned(), at)]);
         assert_eq!(check_changes(&commands, &leaving(5), &history(&all)), None);

@@ -21,27 +21,27 @@ pub(crate) enum Guarantee {
 
 /// The last three kinds can lose data on disk.
 pub(crate) const FAULT_KINDS: [&str; 21] = [
-    "full",
+    "disk-full",
     "crash",
-    "blackout",
+    "crash-all",
     "pause",
-    "cut",
+    "partition",
     "one-way",
     "lose",
     "duplicate",
     "reorder",
     "slow-disk",
     "tear",
-    "jump",
+    "clock-jump",
     "drift",
     "join",
     "leave",
     "weight",
     "slow",
-    "controller",
+    "controller-crash",
     "wipe",
     "corrupt",
-    "lie",
+    "fake-fsync",
 ];
 
 const STRATEGIES: [&str; 16] = [
@@ -74,6 +74,7 @@ pub(crate) struct RingFaultSchedule {
     /// Crashes of intact replicas that coincide with a disk loss.
     pub(crate) overlapping_crashes: u32,
     nodes: u64,
+    /// (time in milliseconds, scenario statement) pairs.
     lines: Vec<(u64, String)>,
 }
 
@@ -101,13 +102,13 @@ impl RingFaultSchedule {
             lines: Vec::new(),
         };
         let allowed: &[&str] = match guarantee {
-            Guarantee::NoDiskLoss => &FAULT_KINDS[..18],
+            Guarantee::NoDiskLoss => &FAULT_KINDS[..FAULT_KINDS.len() - 3],
             // These faults get no node suspected, so the other replicas stay up to date.
             Guarantee::BoundedDiskLoss => &[
                 "duplicate",
                 "reorder",
                 "tear",
-                "jump",
+                "clock-jump",
                 "join",
                 "leave",
                 "weight",
@@ -165,14 +166,14 @@ impl RingFaultSchedule {
                     self.add_statement(end.max(at + 20), format!("restart n{node}"));
                     busy_until[node as usize] = end + 21;
                 }
-                "full" if idle => {
+                "disk-full" if idle => {
                     self.add_statement(at, format!("disk n{node} full"));
                     self.add_statement(end, format!("disk n{node} size none"));
                     self.add_statement(end, format!("restart n{node}"));
                     busy_until[node as usize] = end + 1;
                 }
                 "corrupt" if idle => self.add_statement(at, format!("corrupt n{node}")),
-                "blackout" => {
+                "crash-all" => {
                     for node in members.clone() {
                         if busy_until[node as usize] <= at {
                             let end = end + rng.below(900);
@@ -182,22 +183,22 @@ impl RingFaultSchedule {
                         }
                     }
                 }
-                "controller" if controller_down_until <= at => {
+                "controller-crash" if controller_down_until <= at => {
                     self.add_statement(at, String::from("crash controller"));
                     self.add_statement(end, String::from("restart controller"));
                     controller_down_until = end + 1;
                 }
-                "cut" | "one-way" if partition_until <= at => {
+                "partition" | "one-way" if partition_until <= at => {
                     let mut sides = [Vec::new(), Vec::new()];
                     let clients = ["controller", "c1", "c2"].map(String::from);
                     for name in members.iter().map(|n| format!("n{n}")).chain(clients) {
                         sides[usize::from(rng.bernoulli(500_000))].push(name);
                     }
                     if sides.iter().all(|side| !side.is_empty()) {
-                        let sign = if kind == "cut" { "|" } else { "->" };
+                        let sign = if kind == "partition" { "|" } else { "->" };
                         self.add_statement(
                             at,
-                            format!("cut {} {sign} {}", sides[0].join(" "), sides[1].join(" ")),
+                            format!("partition {} {sign} {}", sides[0].join(" "), sides[1].join(" ")),
                         );
                         self.add_statement(end, String::from("heal"));
                         partition_until = end + 1;
@@ -219,11 +220,11 @@ impl RingFaultSchedule {
                     );
                     self.add_statement(end, format!("disk n{node} sync 1ms"));
                 }
-                "lie" => {
+                "fake-fsync" => {
                     self.add_statement(at, format!("disk n{node} lie 500ms"));
                     self.add_statement(end, format!("disk n{node} honest"));
                 }
-                "jump" => {
+                "clock-jump" => {
                     let offset_ms = if rng.bernoulli(500_000) {
                         rng.between(1, 300)
                     } else {
@@ -291,10 +292,10 @@ impl RingFaultSchedule {
             for other in 0..rng.between(1, self.copies - 1) {
                 let node = 1 + (first + other) % self.nodes;
                 let end = at + rng.between(20, 5_000);
-                let (kind, late) =
-                    if rng.bernoulli(700_000) { ("wipe", 0) } else { ("corrupt", 1) };
+                let kind = if rng.bernoulli(700_000) { "wipe" } else { "corrupt" };
                 self.add_statement(at, format!("{kind} n{node}"));
-                if late == 1 {
+                if kind == "corrupt" {
+                    // Corruption is only detected at the next start.
                     self.add_statement(at + 1, format!("crash n{node}"));
                 }
                 self.add_statement(end, format!("restart n{node}"));
@@ -329,7 +330,7 @@ impl RingFaultSchedule {
         let strategy = STRATEGIES[(seed % STRATEGIES.len() as u64) as usize];
         let rebuild = if seed % 5 < 2 { "never" } else { "after 3s" };
         let mut scenario = format!(
-            "title A bad day\nseed {seed}\nend 30s\nnetwork latency 1ms..3ms\n\
+            "title Random faults\nseed {seed}\nend 30s\nnetwork latency 1ms..3ms\n\
              {strategy} {nodes} nodes, {copies} replicas, rebuild {rebuild}\n\
              load 150 keys \"k{{n}}\", values 100B\n\
              traffic c: 30/s, 60% get 40% put, 3 clients\n"
@@ -339,7 +340,8 @@ impl RingFaultSchedule {
         for (at, line) in lines {
             let _ = writeln!(scenario, "at {at}ms {line}");
         }
-        let _ = writeln!(scenario, "at 26s quiet c");
+        // After all faults have healed, stop the workload and write new keys from new clients.
+        let _ = writeln!(scenario, "at 26s stop-traffic c");
         for key in 0..6 {
             let _ = writeln!(scenario, "at 27s z{key}: put calm{key} x");
         }

@@ -20,7 +20,7 @@ fn request(client: u64, key: &str, now: u64) -> ClientRequest {
 
 /// Runs a step of client 1's transaction, whose primary is "a".
 fn step(data: &mut ShardData, key: &str, step: &TxnStep, now: u64) -> TxnStatus {
-    data.step(&request(1, key, now), step).expect("no other pair is in the way").0
+    data.step(&request(1, key, now), step).expect("step should not hit a conflicting lock").0
 }
 
 fn prewrite() -> TxnStep {
@@ -76,7 +76,7 @@ fn run_txn(data: &mut ShardData, op: u32, unresolved: &[u32]) {
     ] {
         for key in keys {
             let now = if step == TxnStep::Commit(MvccTimestamp(now + 5)) { now + 9 } else { now };
-            data.step(&ClientRequest { op, ..request(1, key, now) }, &step).expect("it is alone");
+            data.step(&ClientRequest { op, ..request(1, key, now) }, &step).expect("step should not hit a conflicting lock");
         }
     }
 }
@@ -157,7 +157,7 @@ fn locks_survive_every_migration_strategy() {
         while !is_whole {
             let source = CopySource { data: &data, stream: None, first_dual_write: None };
             let batch =
-                strategy.protocol().next_batch(source, &cursor, true, 1).expect("it goes on");
+                strategy.protocol().next_batch(source, &cursor, true, 1).expect("strategy should produce a batch");
             copy.ingest(&batch.items, &data.backdated(&batch.items), true);
             batch.handoff.iter().for_each(|handoff| copy.apply_handoff(handoff));
             (cursor, is_whole) = (batch.end, batch.is_final);

@@ -11,28 +11,28 @@ const RULES: BalanceRules = BalanceRules { threshold: 10, min_gain: 0 };
 /// Regions with three random replicas. The first `hot` are loaded and owned by store 0.
 fn regions(count: u32, hot: u32, stores: u32, rng: &mut Rng) -> Regions {
     let region = |id: u32| {
-        let mut all: Vec<u32> = (0..stores).collect();
+        let mut store_ids: Vec<u32> = (0..stores).collect();
         for at in 0..3 {
-            let other = at + rng.below(all.len() as u64 - at as u64) as usize;
-            all.swap(at, other);
+            let other = at + rng.below(store_ids.len() as u64 - at as u64) as usize;
+            store_ids.swap(at, other);
         }
         if id < hot
-            && let Some(first) = all.iter().position(|store| *store == 0)
+            && let Some(first) = store_ids.iter().position(|store| *store == 0)
         {
-            all.swap(0, first);
+            store_ids.swap(0, first);
         }
         let load = u64::from(id < hot);
-        RegionLoad { id, load, replica_load: 0, owner: all[0], followers: all[1..3].to_vec() }
+        RegionLoad { id, load, replica_load: 0, owner: store_ids[0], followers: store_ids[1..3].to_vec() }
     };
     (0..count).map(region).collect()
 }
 
 /// Returns the numbers of ownership transfers and data moves.
 fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize, usize) {
-    let all: Vec<u32> = (0..stores).collect();
+    let store_ids: Vec<u32> = (0..stores).collect();
     let (mut transfers, mut moved) = (0, 0);
-    while let Ok((step, _)) = balance(regions, &all, rules) {
-        let it = regions.iter_mut().find(|it| it.id == step.region).expect("it is there");
+    while let Ok((step, _)) = balance(regions, &store_ids, rules) {
+        let it = regions.iter_mut().find(|it| it.id == step.region).expect("step should name an existing region");
         assert_ne!(step.from, step.to);
         if it.followers.contains(&step.to) {
             assert!(!step.moves_data && it.owner == step.from);
@@ -50,7 +50,7 @@ fn converge(regions: &mut Regions, stores: u32, rules: &BalanceRules) -> (usize,
             }
             moved += 1;
         }
-        assert!(transfers + moved < 10_000, "it goes on for ever");
+        assert!(transfers + moved < 10_000, "balancer did not converge");
     }
     (transfers, moved)
 }
@@ -63,7 +63,7 @@ fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
         hot.iter().filter(|it| it.owner == *store || it.followers.contains(store)).count()
     };
     let range = |counts: Vec<usize>| {
-        counts.iter().max().expect("stores") - counts.iter().min().expect("stores")
+        counts.iter().max().expect("at least one store") - counts.iter().min().expect("at least one store")
     };
     (
         range((0..stores).map(|it| owned(&it)).collect()),
@@ -74,21 +74,21 @@ fn differences(regions: &Regions, hot: u32, stores: u32) -> (usize, usize) {
 #[test]
 fn hot_reads_end_with_owners_that_differ_by_less_than_two() {
     for seed in 0..20 {
-        let mut all = regions(200, 24, 6, &mut Rng::derive(seed, 1));
-        converge(&mut all, 6, &RULES);
-        assert!(differences(&all, 24, 6).0 < 2, "seed {seed}");
+        let mut cluster = regions(200, 24, 6, &mut Rng::derive(seed, 1));
+        converge(&mut cluster, 6, &RULES);
+        assert!(differences(&cluster, 24, 6).0 < 2, "seed {seed}");
     }
 }
 
 #[test]
 fn hot_writes_end_with_owners_and_replicas_that_differ_by_two_at_most() {
     for seed in 0..20 {
-        let mut all = regions(200, 12, 6, &mut Rng::derive(seed, 1));
-        for it in &mut all {
+        let mut cluster = regions(200, 12, 6, &mut Rng::derive(seed, 1));
+        for it in &mut cluster {
             it.replica_load = it.load;
         }
-        converge(&mut all, 6, &RULES);
-        let (owned, replicas) = differences(&all, 12, 6);
+        converge(&mut cluster, 6, &RULES);
+        let (owned, replicas) = differences(&cluster, 12, 6);
         assert!(owned <= 2 && replicas <= 2, "seed {seed}: {owned} {replicas}");
     }
 }
@@ -105,10 +105,10 @@ fn loads_converge_within_15_percent() {
             owner: 0,
             followers: Vec::new(),
         };
-        let mut all: Regions = (0..140).map(region).collect();
+        let mut cluster: Regions = (0..140).map(region).collect();
         let (transfers, moved) =
-            converge(&mut all, 7, &BalanceRules { threshold: 15, min_gain: 0 });
-        let load = |store| all.iter().filter(|it| it.owner == store).map(|it| it.load).sum::<u64>();
+            converge(&mut cluster, 7, &BalanceRules { threshold: 15, min_gain: 0 });
+        let load = |store| cluster.iter().filter(|it| it.owner == store).map(|it| it.load).sum::<u64>();
         let loads: Vec<u64> = (0..7).map(load).collect();
         let mean = loads.iter().sum::<u64>() / 7;
         assert!(loads.iter().all(|load| *load * 100 <= mean * 115), "seed {seed}: {loads:?}");
@@ -121,11 +121,11 @@ fn loads_converge_within_15_percent() {
 fn hot_region_does_not_bounce() {
     let region =
         |id, load, owner| RegionLoad { id, load, replica_load: 0, owner, followers: Vec::new() };
-    let all = [region(1, 100, 1), region(2, 10, 2)];
-    assert!(matches!(balance(&all, &[1, 2], &RULES), Err(NoMove::NoImprovement(_))));
+    let cluster = [region(1, 100, 1), region(2, 10, 2)];
+    assert!(matches!(balance(&cluster, &[1, 2], &RULES), Err(NoMove::NoImprovement(_))));
     // A cooler region on the same store does move.
-    let all = [region(1, 100, 1), region(2, 10, 2), region(3, 20, 1)];
-    let (step, stats) = balance(&all, &[1, 2], &RULES).expect("it helps");
+    let cluster = [region(1, 100, 1), region(2, 10, 2), region(3, 20, 1)];
+    let (step, stats) = balance(&cluster, &[1, 2], &RULES).expect("moving the cooler region should help");
     assert_eq!((step.region, step.from, step.to), (3, 1, 2));
     assert_eq!((stats.max, stats.mean, stats.min), (120, 65, 10));
     assert!(matches!(

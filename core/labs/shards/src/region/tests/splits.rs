@@ -1,4 +1,5 @@
-//! Splits by load: 10,000 operations a second and a threshold of 2,500, as in CockroachDB's simulator.
+//! Load-based splitting at 10,000 operations per second with a threshold of 2,500, as in
+//! CockroachDB's simulator.
 
 use crate::region::split::{NoSplitReason, SplitDecision, SplitFinder, split_key_by_size};
 use alloc::vec;
@@ -9,7 +10,6 @@ use shardlab_base::fixed::{exp2, log2};
 const KEYS: u64 = 10_000;
 const RATE: usize = 10_000;
 const THRESHOLD: u64 = 2_500;
-/// Ticks per second.
 const TICKS: usize = 10;
 const SAMPLE_SECONDS: usize = 10;
 const SEED: u64 = 2;

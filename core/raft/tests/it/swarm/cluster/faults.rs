@@ -82,7 +82,7 @@ impl SwarmRun {
             }
             16 | 17 => self.submit(node, TestCommand::Compact),
             18 => self.submit(node, TestCommand::Raft(Request::Campaign)),
-            // An empty or damaged disk, found at the next start.
+            // Wipe or corrupt the disk; recovery detects it at the next start.
             19 if self.may_lose_disk(node) => {
                 self.world.wipe(node, &mut self.out);
             }
@@ -93,7 +93,7 @@ impl SwarmRun {
                     self.world.start(node, &mut self.out);
                 }
             }
-            // The next write fails, and the node is off until there is room and somebody starts it.
+            // Disk full: the next write fails and halts the node until it is restarted.
             28 if self.lying_disk != Some(node) => {
                 let full = DiskProfile { capacity: Some(0), ..DiskProfile::default() };
                 self.world.set_disk(node, full, &mut self.out);
@@ -278,7 +278,7 @@ impl SwarmRun {
         let (from, to) = (NodeSelector::AllExcept(vec![]), NodeSelector::AllExcept(vec![]));
         self.world.add_rule(LinkRule { from, to, change }, &mut self.out);
         for node in std::mem::take(&mut self.full_disks) {
-            // A write may have failed of which the node has not heard yet.
+            // Force recovery: a write may have failed without the node being notified yet.
             self.world.crash(node, &mut self.out);
         }
         for node in (0..self.len()).map(NodeId) {
